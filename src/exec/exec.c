@@ -136,7 +136,7 @@ static bool restore_range(struct exec_shard *es,
     return is_ok;
 }
 
-/* Reads the P rows or the D rows. There are only those of open transactions. */
+/* Reads the P, D or R rows, of which there are few. */
 static bool restore_transactions(struct exec_shard *es, uint8_t kind, struct buf *error)
 {
     struct store_read read = {0};
@@ -165,7 +165,8 @@ static bool restore_metadata(struct exec_shard *es, struct buf *error)
            restore_range(es, catalog_append_key_range, error) &&
            restore_range(es, unfinished_append_key_range, error) &&
            restore_transactions(es, ROW_KIND_PREPARED, error) &&
-           restore_transactions(es, ROW_KIND_DECISION, error);
+           restore_transactions(es, ROW_KIND_DECISION, error) &&
+           restore_transactions(es, ROW_KIND_DEPENDENCY, error);
 }
 
 /* ---- creating and freeing an exec ---- */
@@ -293,4 +294,9 @@ struct catalog_owner *exec_catalog_owner(const struct exec *exec)
 struct stored_scripts *exec_stored_scripts(const struct exec *exec)
 {
     return exec->stored_scripts;
+}
+
+bool exec_has_partial_transactions(const struct exec *exec)
+{
+    return exec->shard_count > 1 && participants_count(exec->participants).lost > 0;
 }

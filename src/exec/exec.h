@@ -34,3 +34,6 @@ void exec_save_warm_keys(struct exec *exec);
  * exec_send_transaction_messages is called in each turn before the links are flushed. */
 void exec_connect_transactions(struct exec *exec, struct rpc *rpc);
 void exec_send_transaction_messages(struct exec *exec);
+
+/* Returns whether a shard has lost its part of a transaction (exec/participant/dependencies.h). */
+bool exec_has_partial_transactions(const struct exec *exec);

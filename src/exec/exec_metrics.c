@@ -140,6 +140,8 @@ static const struct metric participant_rows[] = {
     {"txn_decisions", METRIC_GAUGE, UNIT_COUNT, AT(decisions),
      "Decisions of transactions that are kept until all their shards have finished."},
     {"txn_locks", METRIC_GAUGE, UNIT_COUNT, AT(locks), "Locks of transactions on this node."},
+    {"txn_lost_parts", METRIC_GAUGE, UNIT_COUNT, AT(lost),
+     "How often a shard relies on parts of transactions that another shard has lost."},
     {0},
 };
 #undef AT

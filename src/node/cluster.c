@@ -13,6 +13,7 @@
 #include "raft/membership/links.h"
 #include "router/forward/origin.h"
 #include "server/resp/tls_settings.h"
+#include "exec/exec.h"
 
 enum {
     SILENT_US = 3000000, /* a link without messages for this long is closed and established again */
@@ -519,6 +520,8 @@ void node_update_cluster(struct node *node)
     }
     check_health(node);
     step_down_if_ids_run_out(node);
+    server_set_partial_transactions(node->server, exec_has_partial_transactions(node->exec) &&
+                                                      !node->config->accept_partial_transactions);
     /* Without links there is no other member that could receive rows or take over a shard. */
     if (node->peers == NULL)
         return;

@@ -185,6 +185,7 @@ struct exec_limits limits_for_exec(const struct limits *limits, uint64_t long_wo
         .tokens_max = (uint64_t)limits->config->once_max,
         .is_cluster = limits->config->cluster_enabled,
         .reads_need_quorum = !limits->config->read_lease,
+        .accepts_partial_transactions = limits->config->accept_partial_transactions,
         .replicas_read_newest = limits->config->replica_read == CONFIG_REPLICA_READ_LINEARIZABLE,
         .replicas_min = limits->config->min_replicas_max_lag_s == 0
                             ? 0

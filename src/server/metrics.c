@@ -428,13 +428,16 @@ static void collect_trust(void *context, struct metric_output *out)
 static const struct metric_table trust_table = {
     .section = SECTION_RAFT, .rows = trust_rows, .collect = collect_trust};
 
-static const struct metric rival_rows[] = {
+static const struct metric refusal_rows[] = {
     {"rival_node", METRIC_GAUGE, UNIT_NONE, METRIC_AT(struct requests, rival_node),
      "A node of a second cluster with the same data, for which clients are refused; 0: none."},
+    {"partial_transactions", METRIC_GAUGE, UNIT_NONE,
+     METRIC_AT(struct requests, has_partial_transactions),
+     "Whether clients are refused because a shard has lost its part of a transaction."},
     {0},
 };
 
-static const struct metric_table rival_table = {.section = SECTION_RAFT, .rows = rival_rows};
+static const struct metric_table refusal_table = {.section = SECTION_RAFT, .rows = refusal_rows};
 static const struct metric_table pubsub_table = {.section = SECTION_STATS, .rows = pubsub_rows};
 static const struct metric_table denial_table = {.section = SECTION_STATS, .rows = denial_rows};
 static const struct metric_table tracking_table = {.section = SECTION_STATS, .rows = tracking_rows};
@@ -447,7 +450,7 @@ void server_metrics_add(struct metrics *metrics, struct connections *connections
     metrics_add(metrics, &pubsub_table, connections->requests->pubsub);
     metrics_add(metrics, &hotkeys_table, &connections->requests->hot_keys);
     metrics_add(metrics, &trust_table, &connections->requests->logins->stale_users);
-    metrics_add(metrics, &rival_table, connections->requests);
+    metrics_add(metrics, &refusal_table, connections->requests);
     metrics_add(metrics, &denial_table, &sessions->users);
     metrics_add(metrics, &tracking_table, connections->requests->tracking);
 }

@@ -198,6 +198,11 @@ void server_set_rival(struct server *server, uint64_t node)
     server->requests.rival_node = node;
 }
 
+void server_set_partial_transactions(struct server *server, bool refuses)
+{
+    server->requests.has_partial_transactions = refuses;
+}
+
 void server_add_metrics(struct server *server, struct metrics *metrics)
 {
     server_metrics_add(metrics, &server->connections);

@@ -156,6 +156,8 @@ void server_set_origin(struct server *server, struct origin *origin);
 /* While node is not 0, the commands that use data are refused: this node of a related cluster can
  * serve clients, too (peers_find_rival). */
 void server_set_rival(struct server *server, uint64_t node);
+/* Refuses the same commands, because of exec_has_partial_transactions. */
+void server_set_partial_transactions(struct server *server, bool refuses);
 
 /* Adds the metrics of the clients and their commands. */
 void server_add_metrics(struct server *server, struct metrics *metrics);

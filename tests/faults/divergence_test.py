@@ -7,10 +7,12 @@ import shutil
 
 import pytest
 
+from admin import admin, url
 from cluster import Cluster
 from power_cut import PowerDisk
-from quoin import same, wait_for
+from quoin import E, ask, asks, flush, same, shard_of, wait_for
 from resp import Error
+from web import WebCluster, get
 
 AHEAD, OTHERS = 2, (1, 3)
 WARNING = "the history of this node has diverged"
@@ -191,3 +193,68 @@ def test_a_running_node_that_cannot_be_repaired_yet_serves_nothing_and_says_why(
         assert own_keys(cluster, AHEAD) in (None, ["kept", "new0"])
         cluster.start(absent)
         check_repair(cluster, ["new0"])
+
+
+# --- Transactions ---------------------------------------------------------------------------------
+
+PAIR = [next(key for key in "abcd" if shard_of(key, 2) == shard) for shard in range(2)]
+
+
+def raise_term(cluster, shard, term):
+    while cluster.term(shard) < term:
+        cluster.transfer(min(set(cluster.running()) - {cluster.leader(shard)}), shard)
+    cluster.wait_until_equal()
+    cluster.wait_until_stored()
+
+
+def wait_for_lost_parts(cluster, expected):
+    for number in cluster.running():
+        wait_for(lambda: (cluster[number].info()["txn_lost_parts"] != "0") == expected, 30,
+                 "the verdict on the transaction")
+
+
+@pytest.mark.parametrize("kept", [0, 1], ids=["the decision remains", "the finish remains"])
+def test_half_a_transaction_is_not_served_until_the_operator_accepts_it(kept):
+    """The node that is ahead has the higher term in one shard, and the copies in the other."""
+    refusal = E("CLUSTERDOWN A shard has lost its part of a transaction…")
+    with WebCluster(3, shards=2, election_timeout=1000, **DIRECTIVES) as cluster:
+        same(cluster.on_leader("MSET", PAIR[0], "old", PAIR[1], "old"), b"OK")
+        cluster.wait_until_stored()
+        for number in OTHERS:
+            cluster.pause(number)
+        copy_directories(cluster)
+        cluster.mend()
+        # No term that both histories use may have the same index in both, which is a divergence.
+        write(cluster, [f"{{{key}}}other" for key in PAIR] * 30)
+        same(cluster.on_leader("MSET", PAIR[0], "new", PAIR[1], "new"), b"OK")
+        raise_term(cluster, kept, cluster.term(kept) + 8)
+        term = cluster.term(1 - kept)
+        cluster.kill(AHEAD)
+        go_back_without(cluster)
+        cluster.wait_for_leaders()
+        raise_term(cluster, 1 - kept, term + 1)
+        for number in OTHERS:
+            cluster.kill(number)
+        cluster.start(AHEAD, 1)
+        wait_for_lost_parts(cluster, True)
+        cluster.start(3)
+        wait_for_lost_parts(cluster, True)
+        for number in range(34 if kept else 0):  # The lineage of shard 0 forgets its older terms.
+            raise_term(cluster, 0, cluster.term(0) + 1)
+            same(cluster.on_leader("CONFIG", "SET", "once-ttl", 1000 + number), b"OK")
+        with cluster.client(1) as client:
+            flush(client)
+        cluster.restart(1)
+        wait_for_lost_parts(cluster, True)
+        assert f"but shard {1 - kept} has lost its part" in cluster[1].log()
+        assert "partial-transactions" in admin("status", "-u", url(cluster[1]), "--json",
+                                               code=1).stdout
+        for number in cluster.servers:
+            with cluster.client(number) as client:
+                asks(client, (("MGET", *PAIR), refusal), ("SET k v", refusal))
+            same(get(cluster.http_port(number), "/ready").status, 503)
+        with cluster.client(3) as client:
+            ask(client, "CONFIG SET accept-partial-transactions yes", "OK")
+            wait_for_lost_parts(cluster, False)
+            asks(client, ("CONFIG SET accept-partial-transactions no", "OK"),
+                 (("MGET", PAIR[kept], PAIR[1 - kept]), [b"new", b"old"]))

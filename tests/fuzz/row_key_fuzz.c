@@ -42,6 +42,7 @@ static void encode(struct buf *out, const struct row_key *key, struct bytes inpu
         row_key_append_meta(out, key->name);
         return;
     case ROW_KIND_DECISION:
+    case ROW_KIND_DEPENDENCY:
     case ROW_KIND_PREPARED:
         encode_txn_row(out, key->kind, input);
         return;

@@ -14,6 +14,7 @@ struct participant_answer {
     uint16_t flags;
     uint64_t index;
     struct buf payload; /* followed by a 0 byte that `size` does not include */
+    struct lineage_run run;
 };
 
 struct attempt {
@@ -49,8 +50,8 @@ BOX_UNUSED static bool receive_answer(void *ctx, uint64_t node, const struct txn
         return true;
     struct participant_answer *answer = &attempt->answers[message->shard];
     assert_false(answer->has_arrived);
-    *answer = (struct participant_answer){true, message->status, message->flags, message->index,
-                                          answer->payload};
+    *answer = (struct participant_answer){true,           message->status, message->flags,
+                                          message->index, answer->payload, message->run};
     buf_clear(&answer->payload);
     buf_append(&answer->payload, message->payload);
     *buf_reserve(&answer->payload, 1) = 0;
@@ -202,21 +203,26 @@ BOX_UNUSED static enum txn_status prepare(struct participant_box *p, struct atte
 /* Proposes the decision, with the position of the vote of the other shard if it has a P row. */
 BOX_UNUSED static void decide(struct participant_box *p, struct attempt *attempt)
 {
-    struct buf positions = {0};
+    struct buf positions = {0}, dependencies = {0};
     if (attempt->terms[FIRST] == 0)
         (void)step(p, attempt, FIRST, "");
-    if (attempt->terms[OTHER] != 0 && attempt->answers[OTHER].index != 0)
+    if (attempt->terms[OTHER] != 0 && attempt->answers[OTHER].index != 0) {
         txn_position_append(&positions,
                             (struct txn_position){OTHER, attempt->answers[OTHER].index});
+        txn_dependency_append(&dependencies,
+                              (struct txn_dependency){OTHER, attempt->answers[OTHER].run});
+    }
     box_begin(&p->f->box);
-    assert_int_equal(
-        participants_commit(
-            participants_of(p),
-            &(struct participants_decision){.id = attempt->id, .positions = buf_bytes(&positions)}),
-        PARTICIPANTS_COMMITTED);
+    assert_int_equal(participants_commit(
+                         participants_of(p),
+                         &(struct participants_decision){.id = attempt->id,
+                                                         .positions = buf_bytes(&positions),
+                                                         .dependencies = buf_bytes(&dependencies)}),
+                     PARTICIPANTS_COMMITTED);
     box_end(&p->f->box);
     attempt->is_running = false;
     buf_free(&positions);
+    buf_free(&dependencies);
 }
 
 BOX_UNUSED static void abort_attempt(struct participant_box *p, struct attempt *attempt)

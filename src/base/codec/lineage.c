@@ -4,13 +4,42 @@
 
 enum {
     STAMP_AT = 8,
-    LAST_INDEX_AT = 16, /* The bytes before it identify the run. */
+    LAST_INDEX_AT = 16,
     LINEAGE_SIZE_MAX = LINEAGE_RUNS_MAX * LINEAGE_RUN_SIZE,
 };
 
 static uint64_t last_index_of(const uint8_t *run)
 {
     return get_le64(run + LAST_INDEX_AT);
+}
+
+void lineage_run_append(struct buf *out, struct lineage_run run)
+{
+    put_u64(out, run.term);
+    put_u64(out, run.stamp_us);
+    put_u64(out, run.last_index);
+}
+
+struct lineage_run lineage_run_read(struct fields *fields)
+{
+    uint64_t term = read_u64(fields), stamp_us = read_u64(fields);
+    return (struct lineage_run){term, stamp_us, read_u64(fields)};
+}
+
+static struct lineage_run run_at(struct bytes lineage, size_t at)
+{
+    struct fields fields = fields_of(bytes_of(lineage.data + at, LINEAGE_RUN_SIZE));
+    return lineage_run_read(&fields);
+}
+
+struct lineage_run lineage_run_up_to(struct bytes lineage, uint64_t index)
+{
+    for (size_t at = 0; index > 0 && at < lineage.size; at += LINEAGE_RUN_SIZE) {
+        struct lineage_run run = run_at(lineage, at);
+        if (index <= run.last_index)
+            return (struct lineage_run){run.term, run.stamp_us, index};
+    }
+    return (struct lineage_run){0};
 }
 
 bool lineage_is_valid(struct bytes lineage)
@@ -27,22 +56,24 @@ void lineage_add(struct buf *lineage, uint64_t index, uint64_t term, uint64_t st
     }
     if (lineage->size == LINEAGE_SIZE_MAX)
         buf_consume(lineage, LINEAGE_RUN_SIZE);
-    put_u64(lineage, term);
-    put_u64(lineage, stamp_us);
-    put_u64(lineage, index);
+    lineage_run_append(lineage, (struct lineage_run){term, stamp_us, index});
 }
 
 bool lineage_lacks(struct bytes lineage, struct bytes earlier)
 {
     ASSERT(lineage_is_valid(lineage) && lineage_is_valid(earlier));
-    if (earlier.size == 0)
-        return false;
-    const uint8_t *wanted = earlier.data + earlier.size - LINEAGE_RUN_SIZE;
-    for (size_t at = 0; at < lineage.size; at += LINEAGE_RUN_SIZE) {
-        if (memcmp(lineage.data + at, wanted, LAST_INDEX_AT) == 0)
-            return last_index_of(lineage.data + at) < last_index_of(wanted);
+    return earlier.size > 0 &&
+           lineage_lacks_run(lineage, run_at(earlier, earlier.size - LINEAGE_RUN_SIZE));
+}
+
+bool lineage_lacks_run(struct bytes lineage, struct lineage_run wanted)
+{
+    for (size_t end = lineage.size; end > 0; end -= LINEAGE_RUN_SIZE) {
+        struct lineage_run run = run_at(lineage, end - LINEAGE_RUN_SIZE);
+        if (lineage_is_same_run(run, wanted))
+            return run.last_index < wanted.last_index;
     }
-    return lineage.size < LINEAGE_SIZE_MAX || last_index_of(lineage.data) <= last_index_of(wanted);
+    return lineage.size < LINEAGE_SIZE_MAX || last_index_of(lineage.data) <= wanted.last_index;
 }
 
 bool lineage_excludes(struct bytes lineage, uint64_t index, uint64_t term, uint64_t stamp_us)

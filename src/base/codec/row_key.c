@@ -224,6 +224,7 @@ static void read_fields(struct reader *reader, uint8_t kind, struct row_key *out
         return;
     case ROW_KIND_PREPARED:
     case ROW_KIND_DECISION:
+    case ROW_KIND_DEPENDENCY:
         for (size_t i = 1; i < TXN_ROW_KEY_SIZE; i += 4) /* txn_row_key_decode returns the id. */
             (void)read_bytes(reader, 4);
         return;

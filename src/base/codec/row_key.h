@@ -18,11 +18,18 @@ enum row_kind {
     ROW_KIND_KEY = 'K',
     ROW_KIND_META = 'M',
     ROW_KIND_KEYSPACE = 'N',
-    ROW_KIND_PREPARED = 'P', /* txn_rows.h */
+    ROW_KIND_PREPARED = 'P',   /* txn_rows.h */
+    ROW_KIND_DEPENDENCY = 'R', /* txn_rows.h */
     ROW_KIND_REQUEST = 'S',
     ROW_KIND_EXPIRY = 'T',
     ROW_KIND_VALUES = 'V', /* only kv_values.c uses these rows; row_key_decode refuses them */
 };
+
+/* Returns whether these are stored rows of txn_rows.h. */
+static inline bool row_kind_is_of_transactions(uint8_t kind)
+{
+    return kind == ROW_KIND_PREPARED || kind == ROW_KIND_DECISION || kind == ROW_KIND_DEPENDENCY;
+}
 
 enum {
     ROW_KEY_NAME_MAX = 64 * 1024, /* maximum size of a client's key or of an element */

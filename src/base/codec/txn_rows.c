@@ -6,7 +6,7 @@
 
 void txn_row_key_append(struct buf *out, uint8_t kind, struct txn_id id)
 {
-    ASSERT(kind == ROW_KIND_PREPARED || kind == ROW_KIND_DECISION);
+    ASSERT(row_kind_is_of_transactions(kind));
     uint8_t *at = buf_extend(out, TXN_ROW_KEY_SIZE);
     at[0] = kind;
     put_be32(at + 1, id.shard);
@@ -119,5 +119,21 @@ bool txn_position_next(struct bytes *rest, struct txn_position *position)
     struct fields fields = fields_of(*rest);
     position->shard = read_u32(&fields);
     position->index = read_u64(&fields);
+    return fields_take_rest(&fields, rest);
+}
+
+void txn_dependency_append(struct buf *out, struct txn_dependency dependency)
+{
+    if (dependency.run.last_index == 0)
+        return;
+    put_u32(out, dependency.shard);
+    lineage_run_append(out, dependency.run);
+}
+
+bool txn_dependency_next(struct bytes *rest, struct txn_dependency *dependency)
+{
+    struct fields fields = fields_of(*rest);
+    dependency->shard = read_u32(&fields);
+    dependency->run = lineage_run_read(&fields);
     return fields_take_rest(&fields, rest);
 }

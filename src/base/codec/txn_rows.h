@@ -4,8 +4,10 @@
  *                                                            a participant is prepared
  *   "D" id -> positions                                      the transaction is committed
  *   "F"    -> positions                                      only in the entry of a finish
+ *   "R" run -> last_index:le64 step_index:le64               the shard depends on another one
  *
  *   id        := shard:be32 term:be64 number:be64
+ *   run       := shard:be32 term:be64 stamp_us:be64                of its lineage; encoded as an id
  *   lock      := keyspace:le16 is_exclusive:u8 size:le32 key
  *   delta     := ksid:le32 keys:le64 expiring:le64 size:le64      in two's complement
  *   positions := (shard:le32 index:le64)*
@@ -14,6 +16,7 @@
  * store ignores F rows. All functions may run on any thread, and the decoders check each field. */
 #pragma once
 
+#include "base/codec/lineage.h"
 #include "base/util/assert.h"
 #include "base/util/buf.h"
 
@@ -37,7 +40,7 @@ static inline uint64_t txn_id_hash(struct txn_id id)
     return id.number + id.shard * UINT64_C(0x9e3779b97f4a7c15);
 }
 
-/* `kind` is ROW_KIND_PREPARED or ROW_KIND_DECISION. The decoder returns false for any other key. */
+/* `kind` is that of a P, D or R row. The decoder returns false for any other key. */
 void txn_row_key_append(struct buf *out, uint8_t kind, struct txn_id id);
 MUST_USE bool txn_row_key_decode(struct bytes key, uint8_t kind, struct txn_id *id);
 
@@ -87,3 +90,13 @@ struct txn_position {
 
 void txn_position_append(struct buf *out, struct txn_position position);
 MUST_USE bool txn_position_next(struct bytes *rest, struct txn_position *position);
+
+/* A committed entry of another shard on which a step of a transaction relies. */
+struct txn_dependency {
+    uint32_t shard;
+    struct lineage_run run;
+};
+
+/* Appends nothing if the run names no entry. */
+void txn_dependency_append(struct buf *out, struct txn_dependency dependency);
+MUST_USE bool txn_dependency_next(struct bytes *rest, struct txn_dependency *dependency);

@@ -236,6 +236,7 @@ struct config {
     uint64_t entry_max;
     struct config_amount disk_reserve; /* see config_disk_reserve */
     int64_t clock_skew_max_ms, clock_jump_max_s;
+    bool accept_partial_transactions;
     int64_t reader_threads;
     uint64_t block_cache_size;
 

@@ -451,6 +451,8 @@ static const struct config_directive table[] = {
            "largest size of the changes that one command, MULTI or script makes"),
     AMOUNT("disk-reserve", NODE, disk_reserve, "auto",
            "free disk space below which writes are refused"),
+    BOOL("accept-partial-transactions", CLUSTER, accept_partial_transactions, "no",
+         "clients are served although a shard has lost its part of a transaction"),
     INT("clock-skew-max", CLUSTER, clock_skew_max_ms, 0, 3600000, "500",
         "ms that a leader's clock may differ from the nodes' median"),
     INT("clock-jump-max", NODE, clock_jump_max_s, 0, INT_MAX, "60",

@@ -269,6 +269,10 @@
     X(copies_with_equal_terms_match)                                                               \
     /* L9: Older copies confirm a leader that lacks what they have committed since. */             \
     X(copies_confirm_paused_leaders)                                                               \
+    /* L13: A shard has lost its part of a transaction, and the nodes serve the other parts. */    \
+    X(copies_leave_partial_transactions_unnoticed)                                                 \
+    /* L13: A replica that lags counts as having lost its part of a transaction. */                \
+    X(txn_lag_counts_as_loss)                                                                      \
     /* L4: A snapshot with a later term and time counts as having all writes of the follower. */   \
     X(copies_accept_any_later_snapshot)                                                            \
     /* L4: A replica that has diverged continues to serve reads. */                                \

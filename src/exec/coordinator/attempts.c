@@ -217,6 +217,18 @@ static struct bytes list_prepared_participants(const struct txn *txn)
     return buf_bytes(positions);
 }
 
+static struct bytes list_dependencies(const struct txn *txn)
+{
+    struct buf *list = &txn->coordinators->dependencies;
+    buf_clear(list);
+    for (uint32_t i = 0; i < txn->count; i++) {
+        const struct participant_view *participant = &txn->participants[i];
+        txn_dependency_append(
+            list, (struct txn_dependency){participant->shard, participant->prepared_run});
+    }
+    return buf_bytes(list);
+}
+
 static enum participants_commit_verdict commit_first_participant(struct txn *txn)
 {
     struct exec_shard *es = txn->first;
@@ -229,6 +241,7 @@ static enum participants_commit_verdict commit_first_participant(struct txn *txn
     }
     struct participants_decision decision = {.id = txn->id,
                                              .positions = list_prepared_participants(txn),
+                                             .dependencies = list_dependencies(txn),
                                              .changes = buf_bytes(&txn->changes)};
     return participants_commit(es->exec->participants, &decision);
 }

@@ -112,6 +112,7 @@ static bool handle_message(void *ctx, uint64_t node, const struct txn_message *m
     } else {
         from->has_voted = true;
         from->prepared_index = message->index;
+        from->prepared_run = message->run;
     }
     from->is_awaited = false;
     if (--txn->awaited_count == 0)
@@ -403,6 +404,7 @@ void coordinators_free(struct coordinators *coordinators)
     hash_index_fini(&coordinators->blocked);
     hash_index_fini(&coordinators->open_groups);
     buf_free(&coordinators->positions);
+    buf_free(&coordinators->dependencies);
     mem_free(coordinators);
 }
 

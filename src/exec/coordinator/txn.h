@@ -20,6 +20,7 @@ struct participant_view {
     struct leader_view leader; /* set by the first STEP */
     uint64_t term;             /* of the participant; 0 until its first RESULT */
     uint64_t prepared_index;   /* of its P row; 0: none */
+    struct lineage_run prepared_run;
     bool is_whole;
     bool needs_step; /* The next round sends a STEP, with `locks` and `commands`. */
     bool is_started; /* A STEP was sent. */
@@ -173,7 +174,7 @@ struct coordinators {
     uint32_t voting_count;
     struct hash_index running, blocked, open_groups, chains_by_id;
     uint64_t last_number;
-    struct buf positions; /* memory for a D row */
+    struct buf positions, dependencies; /* memory for a decision */
     struct txn_counters counters;
     /* Hashes of the scripts that have needed several shards. A collision replaces the older one. */
     uint64_t scripts[TXN_KNOWN_SCRIPTS];

@@ -12,6 +12,7 @@
 #include "exec/catalog/owner.h"
 #include "exec/state/open_entry.h"
 #include "exec/state/state.h"
+#include "exec/participant/dependencies.h"
 
 enum {
     REPEAT_US = 500000,
@@ -34,6 +35,7 @@ struct decision {
     uint64_t due_us;       /* of the next OUTCOME, or of the deletion */
     struct buf positions;  /* of the P rows, and of the D row once that is applied */
     struct buf unfinished; /* the positions whose FINISHED is missing */
+    struct buf finishes;   /* of the others, for txn_dependency_next */
 };
 
 /* A transaction that refers to a term or an entry which this leader of `shard` does not have. */
@@ -47,6 +49,7 @@ struct decisions {
     struct exec *exec;
     struct txn_wire *wire;
     const struct participants_coordinators *coordinators;
+    struct dependencies *dependencies;
     struct hash_index by_id;
     struct list all, withheld;
     struct doubt doubts[DOUBTS_MAX];
@@ -55,12 +58,14 @@ struct decisions {
 };
 
 struct decisions *decisions_new(struct exec *exec, struct txn_wire *wire,
-                                const struct participants_coordinators *coordinators)
+                                const struct participants_coordinators *coordinators,
+                                struct dependencies *dependencies)
 {
     struct decisions *decisions =
         mem_zero(sizeof(*decisions) + exec->shard_count * sizeof(*decisions->deletable));
     decisions->exec = exec;
     decisions->wire = wire;
+    decisions->dependencies = dependencies;
     decisions->coordinators = coordinators;
     list_init(&decisions->all);
     list_init(&decisions->withheld);
@@ -90,6 +95,7 @@ static void free_decision(struct decisions *decisions, struct decision *decision
     list_remove(&decision->withheld_link);
     buf_free(&decision->positions);
     buf_free(&decision->unfinished);
+    buf_free(&decision->finishes);
     mem_free(decision);
 }
 
@@ -153,11 +159,13 @@ bool decisions_is_history_lost(struct decisions *decisions, struct txn_id id, ui
 static void send_commit(const struct decisions *decisions, const struct decision *decision,
                         uint64_t node, uint32_t shard)
 {
-    const struct txn_message outcome = {.kind = TXN_OUTCOME,
-                                        .id = decision->id,
-                                        .shard = shard,
-                                        .flags = TXN_COMMIT,
-                                        .payload = buf_bytes(&decision->positions)};
+    const struct txn_message outcome = {
+        .kind = TXN_OUTCOME,
+        .id = decision->id,
+        .shard = shard,
+        .flags = TXN_COMMIT,
+        .run = dependencies_last_step(decisions->dependencies, decision->id.shard),
+        .payload = buf_bytes(&decision->positions)};
     if (node != 0)
         (void)txn_wire_send(decisions->wire, node, &outcome);
 }
@@ -242,21 +250,11 @@ void decisions_answer_query(struct decisions *decisions, uint64_t node,
 
 /* ---- the rows ---- */
 
-static void add_row(struct exec_shard *es, enum row_op op, struct txn_id id, struct bytes value)
-{
-    struct buf key = {0}, row = {0};
-    txn_row_key_append(&key, ROW_KIND_DECISION, id);
-    rows_append(&row, op, buf_bytes(&key), value);
-    cache_add_rows(es->cache, buf_bytes(&row));
-    buf_free(&key);
-    buf_free(&row);
-}
-
 void decisions_propose(struct decisions *decisions, struct txn_id id, struct bytes positions)
 {
     struct exec_shard *es = &decisions->exec->shards[id.shard];
     ASSERT(find_decision(decisions, id) == NULL && positions.size > 0);
-    add_row(es, ROW_PUT, id, positions);
+    open_entry_add_txn_row(es, ROW_PUT, ROW_KIND_DECISION, id, positions);
     struct decision *decision = add_decision(decisions, id);
     if (!NODE_MUTANT(txn_report_before_commit))
         return;
@@ -296,6 +294,8 @@ void decisions_note_finish(struct decisions *decisions, const struct txn_message
     for (struct bytes rest = buf_bytes(unfinished); txn_position_next(&rest, &position);) {
         if (position.shard != finished->shard)
             continue;
+        txn_dependency_append(&decision->finishes,
+                              (struct txn_dependency){finished->shard, finished->run});
         unfinished->size -= TXN_POSITION_SIZE;
         memmove(unfinished->data + unfinished->size - rest.size, rest.data, rest.size);
         break;
@@ -314,7 +314,8 @@ static void delete_rows(struct decisions *decisions, struct exec_shard *es)
     while (!list_is_empty(deletable)) {
         struct decision *decision = CONTAINER_OF(deletable->next, struct decision, deletable_link);
         open_entry_begin(es);
-        add_row(es, ROW_DELETE, decision->id, bytes_of(NULL, 0));
+        dependencies_propose(decisions->dependencies, es, buf_bytes(&decision->finishes), false);
+        open_entry_add_txn_row(es, ROW_DELETE, ROW_KIND_DECISION, decision->id, bytes_of(NULL, 0));
         set_state(decisions, decision, DECISION_DELETED);
         open_entry_close_if_full(es);
     }

@@ -5,10 +5,12 @@
 #include "exec/participant/participants.h"
 
 struct decisions;
+struct dependencies;
 
-/* Borrows the wire and the coordinators. */
+/* Borrows its arguments. */
 struct decisions *decisions_new(struct exec *exec, struct txn_wire *wire,
-                                const struct participants_coordinators *coordinators);
+                                const struct participants_coordinators *coordinators,
+                                struct dependencies *dependencies);
 void decisions_free(struct decisions *decisions);
 
 /* Adds a D row to the open entry of the shard id.shard. */

@@ -12,6 +12,7 @@
 #include "exec/participant/step.h"
 #include "exec/participant/upstream_position.h"
 #include "exec/state/open_entry.h"
+#include "exec/participant/dependencies.h"
 
 static uint64_t hash_of_participant(struct txn_id id, uint32_t shard)
 {
@@ -72,10 +73,13 @@ void participant_send(const struct participant *participant, struct txn_message 
 static void send_vote(struct participant *participant, enum txn_status status, uint64_t index,
                       struct bytes error)
 {
+    struct bytes lineage = shard_lineage(shard_of_participant(participant)->shard);
     if (participant->owes_vote)
-        participant_send(participant,
-                         (struct txn_message){
-                             .kind = TXN_VOTE, .status = status, .index = index, .payload = error});
+        participant_send(participant, (struct txn_message){.kind = TXN_VOTE,
+                                                           .status = status,
+                                                           .index = index,
+                                                           .run = lineage_run_up_to(lineage, index),
+                                                           .payload = error});
     participant->owes_vote = false;
 }
 
@@ -322,6 +326,16 @@ static struct txn_prepared decode_row(const struct participant *participant)
     return prepared;
 }
 
+static void append_dependency(const struct participant *participant)
+{
+    struct buf list = {0};
+    txn_dependency_append(
+        &list, (struct txn_dependency){participant->id.shard, participant->decision_run});
+    dependencies_propose(participant->participants->dependencies, shard_of_participant(participant),
+                         buf_bytes(&list), true);
+    buf_free(&list);
+}
+
 static void append_end_rows(struct participant *participant)
 {
     struct buf rows = {0}, key = {0};
@@ -357,6 +371,8 @@ static void propose_finish(struct participant *participant)
             drop_changes(participant);
         open_entry_begin(es);
     }
+    if (participant->commits)
+        append_dependency(participant);
     append_end_rows(participant);
     if (participant->commits)
         locking_note_progress(&participant->locks);
@@ -473,8 +489,10 @@ void participant_apply_delete(struct participant *participant)
                                 decode_row(participant).rows);
     if (is_committed_here && participant->is_only_row)
         begin_chain(participant);
+    struct lineage_run run = dependencies_last_step(participant->participants->dependencies,
+                                                    shard_of_participant(participant)->id);
     if (is_committed_here)
-        participant_send(participant, (struct txn_message){.kind = TXN_FINISHED});
+        participant_send(participant, (struct txn_message){.kind = TXN_FINISHED, .run = run});
     participant_free(participant);
 }
 

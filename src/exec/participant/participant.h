@@ -56,7 +56,8 @@ struct participant {
 
     struct buf row; /* the value of the applied P row; empty: there is none */
     bool commits;
-    struct buf positions;  /* the value of the F row */
+    struct buf positions; /* the value of the F row */
+    struct lineage_run decision_run;
     uint64_t finish_index; /* of the entry that deletes the P row */
     /* The object cache does not have the changes, so a commit uses the rows of the P row. */
     bool is_only_row;
@@ -71,6 +72,7 @@ struct participants {
     struct list waiting; /* the participants that wait until their shard can be used */
     struct list steps;   /* also those whose participant has ended */
     struct decisions *decisions;
+    struct dependencies *dependencies;
     /* In this turn, the task of a whole participant refuses requests with BUSY. */
     bool has_busy_tasks;
     uint64_t background_count; /* how often the background work of a turn has begun */

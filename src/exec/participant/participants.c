@@ -11,11 +11,14 @@
 #include "exec/participant/participant.h"
 #include "exec/participant/remote_waiters.h"
 #include "exec/participant/step.h"
+#include "exec/participant/dependencies.h"
 
 enum {
     CHECK_PERIOD_US = 100000,
     /* After this long without a message, a participant queries its first shard in each period. */
     SILENCE_US = 200000,
+    /* An R row and two deletes are less than this times a dependency. */
+    DEPENDENCY_ROWS_FACTOR = 4,
 };
 
 static struct participant *participant_of_link(const struct list *link)
@@ -28,10 +31,13 @@ static struct participant *participant_of_link(const struct list *link)
 static void answer(const struct participants *participants, uint64_t node,
                    const struct txn_message *message, enum txn_kind kind, enum txn_status status)
 {
-    (void)txn_wire_send(
-        participants->wire, node,
-        &(struct txn_message){
-            .kind = kind, .id = message->id, .shard = message->shard, .status = status});
+    (void)txn_wire_send(participants->wire, node,
+                        &(struct txn_message){.kind = kind,
+                                              .id = message->id,
+                                              .shard = message->shard,
+                                              .status = status,
+                                              .run = dependencies_last_step(
+                                                  participants->dependencies, message->shard)});
 }
 
 static struct participant *create_participant(struct participants *participants, uint64_t node,
@@ -156,8 +162,10 @@ static bool handle_outcome(struct participants *participants, uint64_t node,
         answer(participants, node, message, TXN_FINISHED, TXN_OK);
     if (participant == NULL)
         return true;
-    if (commits)
+    if (commits) {
         participant->node = node;
+        participant->decision_run = message->run;
+    }
     participant_decide(participant, commits, message->payload);
     return true;
 }
@@ -217,7 +225,9 @@ struct participants *participants_new(struct exec *exec, struct txn_wire *wire,
     participants->exec = exec;
     participants->wire = wire;
     participants->coordinators = coordinators;
-    participants->decisions = decisions_new(exec, wire, &participants->coordinators);
+    participants->dependencies = dependencies_new(exec);
+    participants->decisions =
+        decisions_new(exec, wire, &participants->coordinators, participants->dependencies);
     list_init(&participants->all);
     list_init(&participants->waiting);
     list_init(&participants->steps);
@@ -241,6 +251,7 @@ void participants_free(struct participants *participants)
     }
     steps_free(participants);
     decisions_free(participants->decisions);
+    dependencies_free(participants->dependencies);
     hash_index_fini(&participants->by_id);
     mem_free(participants);
 }
@@ -255,11 +266,14 @@ enum participants_commit_verdict participants_commit(struct participants *partic
     if (participant == NULL || participant->state != PARTICIPANT_ACTIVE ||
         participant->has_failed || !exec_leads(es))
         return PARTICIPANTS_LOST;
-    if (!participant_commit(participant, decision->changes.size + decision->positions.size))
+    if (!participant_commit(participant, decision->changes.size + decision->positions.size +
+                                             DEPENDENCY_ROWS_FACTOR * decision->dependencies.size))
         return PARTICIPANTS_BUSY;
     cache_add_descriptions(es->cache, decision->changes);
-    if (decision->positions.size > 0)
+    if (decision->positions.size > 0) {
+        dependencies_propose(participants->dependencies, es, decision->dependencies, true);
         decisions_propose(participants->decisions, decision->id, decision->positions);
+    }
     return PARTICIPANTS_COMMITTED;
 }
 
@@ -348,6 +362,7 @@ void participants_continue(struct participants *participants)
         participants->check_us = now_us + CHECK_PERIOD_US;
         check_silent_participants(participants);
         decisions_repeat(participants->decisions);
+        dependencies_check(participants->dependencies);
     }
     participants_use_free_shards(participants);
     decisions_continue(participants->decisions);
@@ -358,7 +373,9 @@ struct participants_counts participants_count(const struct participants *partici
     return (struct participants_counts){.participants = participants->by_id.count,
                                         .prepared = participants->exec->locking.prepared_count,
                                         .decisions = decisions_count(participants->decisions),
-                                        .locks = participants->exec->locking.lock_count};
+                                        .locks = participants->exec->locking.lock_count,
+                                        .lost =
+                                            dependencies_lost_count(participants->dependencies)};
 }
 
 /* ---- following the log ---- */
@@ -378,6 +395,8 @@ static void apply_row(struct participants *participants, struct exec_shard *es,
             decisions_apply_put(participants->decisions, id, row->value, es->cache->released);
         else
             decisions_apply_delete(participants->decisions, id);
+    } else {
+        dependencies_apply(participants->dependencies, es->id, row);
     }
 }
 
@@ -388,7 +407,7 @@ bool participants_apply_rows(struct participants *participants, struct exec_shar
     bool has_rows = false;
     struct row row;
     while (rows_next(&rows, &row) == ROWS_OK) {
-        if (row.key.data[0] != ROW_KIND_PREPARED && row.key.data[0] != ROW_KIND_DECISION)
+        if (!row_kind_is_of_transactions(row.key.data[0]))
             continue;
         exec_advance_causal_time(es->exec, shard_watermark_us(es->shard));
         apply_row(participants, es, &row);
@@ -422,6 +441,7 @@ void participants_handle_lost_leadership(struct participants *participants, stru
             participant_restore(participant_of_link(at));
     }
     decisions_forget_leadership(participants->decisions, es->id);
+    dependencies_forget_leadership(participants->dependencies, es->id);
 }
 
 void participants_replace_rows(struct participants *participants, struct exec_shard *es,
@@ -434,5 +454,6 @@ void participants_replace_rows(struct participants *participants, struct exec_sh
             participant_free(participant_of_link(at));
     }
     decisions_clear(participants->decisions, es->id);
+    dependencies_clear(participants->dependencies, es->id);
     participants_apply_rows(participants, es, rows);
 }

@@ -47,7 +47,8 @@ struct participants_decision {
     struct txn_id id;
     /* The P rows of the other participants (txn_position_append); empty: no D row is written. */
     struct bytes positions;
-    struct bytes changes; /* the commands of the whole transaction, for the C row */
+    struct bytes dependencies; /* the same entries, for txn_dependency_next */
+    struct bytes changes;      /* the commands of the whole transaction, for the C row */
 };
 
 /* Commits the transaction: moves the changes of its participant in the shard id.shard into the open
@@ -74,8 +75,8 @@ bool participants_lock_key_of_call(const struct exec_shard *es, const struct cal
 void participants_continue(struct participants *participants);
 void participants_use_free_shards(struct participants *participants);
 
-/* To be called with the rows of each applied entry after the object cache has them, and with the P
- * and D rows of LevelDB at a start. Returns whether there was a P or D row.
+/* To be called with the rows of each applied entry after the object cache has them, and with the P,
+ * D and R rows of LevelDB at a start. Returns whether there was such a row.
  * participants_replace_rows is for those of a snapshot. */
 bool participants_apply_rows(struct participants *participants, struct exec_shard *es,
                              struct bytes rows);
@@ -93,5 +94,6 @@ void participants_handle_lost_leadership(struct participants *participants, stru
 /* What this node has now, as a leader or as a follower. */
 struct participants_counts {
     uint64_t participants, prepared, decisions, locks;
+    uint64_t lost; /* dependencies.h */
 };
 struct participants_counts participants_count(const struct participants *participants);

@@ -163,3 +163,14 @@ void open_entry_propose_all(struct exec *exec)
         ASSERT(es->holder != NULL || !es->cache->is_open);
     }
 }
+
+void open_entry_add_txn_row(struct exec_shard *es, enum row_op op, uint8_t kind, struct txn_id id,
+                            struct bytes value)
+{
+    struct buf key = {0}, row = {0};
+    txn_row_key_append(&key, kind, id);
+    rows_append(&row, op, buf_bytes(&key), value);
+    cache_add_rows(es->cache, buf_bytes(&row));
+    buf_free(&key);
+    buf_free(&row);
+}

@@ -2,6 +2,8 @@
 #pragma once
 
 #include "exec/state/state.h"
+#include "base/codec/txn_rows.h"
+#include "base/codec/rows.h"
 
 /* A phase of the turn: closes the open entries and proposes them. */
 void open_entry_propose_all(struct exec *exec);
@@ -47,3 +49,7 @@ void open_entry_propose_earlier_changes(struct exec_shard *es);
 /* Proposes an entry that changes no data. If the change stream is on, its C row has `messages`,
  * which may be empty. REQUIRES: no entry is open. */
 void open_entry_propose_without_rows(struct exec_shard *es, struct bytes messages);
+
+/* Adds a D or R row (base/codec/txn_rows.h). REQUIRES: the entry is open. */
+void open_entry_add_txn_row(struct exec_shard *es, enum row_op op, uint8_t kind, struct txn_id id,
+                            struct bytes value);

@@ -72,6 +72,7 @@ struct exec_limits {
     /* True with `replica-read linearizable`: replicas show everything that was committed before the
      * request arrived. */
     bool replicas_read_newest;
+    bool accepts_partial_transactions; /* accept-partial-transactions */
     /* A replica whose rows may be older than this answers no reads (freshness.h). 0: the age of the
      * rows does not matter. */
     uint64_t replica_age_max_us;

@@ -2,6 +2,11 @@
 
 #include "base/codec/fields.h"
 
+static bool has_run(enum txn_kind kind)
+{
+    return kind == TXN_VOTE || kind == TXN_OUTCOME || kind == TXN_FINISHED;
+}
+
 void txn_message_encode(struct buf *out, const struct txn_message *message)
 {
     ASSERT(message->kind > 0 && message->kind < TXN_KINDS && message->status < TXN_STATUSES);
@@ -23,6 +28,8 @@ void txn_message_encode(struct buf *out, const struct txn_message *message)
     } else if (message->kind == TXN_RESULT) {
         put_u64(out, message->time_us);
         put_u64(out, message->expiry_ms);
+    } else if (has_run(message->kind)) {
+        lineage_run_append(out, message->run);
     }
     buf_append(out, message->payload);
 }
@@ -49,6 +56,8 @@ bool txn_message_decode(struct bytes bytes, struct txn_message *out)
     } else if (kind == TXN_RESULT) {
         out->time_us = read_u64(&fields);
         out->expiry_ms = read_u64(&fields);
+    } else if (has_run(out->kind)) {
+        out->run = lineage_run_read(&fields);
     }
     out->payload = fields.rest;
     uint32_t lock_count;

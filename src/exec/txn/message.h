@@ -115,6 +115,9 @@ struct txn_message {
     uint64_t time_us;
     /* The earliest future expiry that the step has read or set; 0: none. */
     uint64_t expiry_ms;
+    /* VOTE, OUTCOME and FINISHED: the committed entry of the sender on which the receiver may rely
+     * (exec/participant/dependencies.h). */
+    struct lineage_run run;
     struct bytes locks; /* txn_lock_next; the participant adds the keys of the commands itself */
     struct bytes payload;
 };

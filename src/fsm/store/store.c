@@ -314,7 +314,7 @@ static bool has_only_protocol_rows(const struct entry *entry)
     struct row row;
     for (struct bytes rest = entry_rows(entry); rows_next(&rest, &row) == ROWS_OK;) {
         uint8_t kind = row.key.data[0];
-        if (kind != ROW_KIND_PREPARED && kind != ROW_KIND_DECISION && kind != ROW_KIND_FINISH &&
+        if (!row_kind_is_of_transactions(kind) && kind != ROW_KIND_FINISH &&
             kind != ROW_KIND_REQUEST && kind != ROW_KIND_CHANGES)
             return false;
     }

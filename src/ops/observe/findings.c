@@ -25,6 +25,10 @@ static const struct kind TWO_CLUSTERS = {
     "two-clusters", SEVERITY_CRITICAL, "recovery.md",
     "A restore or a recovery has made a second cluster. Stop the nodes of the cluster that you do "
     "not want, and start them with empty directories."};
+static const struct kind PARTIAL_TRANSACTIONS = {
+    "partial-transactions", SEVERITY_CRITICAL, "failures.md",
+    "Nodes have started from older copies. Restore a backup, or continue with these data by CONFIG "
+    "SET accept-partial-transactions yes."};
 static const struct kind NO_LEADER = {
     "no-leader", SEVERITY_CRITICAL, "failures.md",
     "An election takes about a second. If this lasts, check that a majority of the voters runs, "
@@ -405,6 +409,9 @@ static void judge_node(struct judge *judge, const struct survey_node *node)
             "refuses clients, because node %" PRIu64
             " belongs to a second cluster with the same data",
             node->info.rival_node)
+            ->prevents_ready = is_self;
+    if (node->info.partial_transactions != 0)
+        add(judge, &PARTIAL_TRANSACTIONS, node, "has a transaction in only some of its shards")
             ->prevents_ready = is_self;
     if (node->info.has_majority == 0 && !is_outsider)
         add(judge, &NO_MAJORITY, node, "has no majority")->prevents_ready = is_self;

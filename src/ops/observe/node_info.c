@@ -59,6 +59,7 @@ static const struct field NODE_FIELDS[] = {
     FIELD(node_info, has_majority),
     FIELD(node_info, loading),
     FIELD(node_info, rival_node),
+    FIELD(node_info, partial_transactions),
     FIELD(node_info, clock_jump_ms),
     FIELD(node_info, clock_skew_ms),
     FIELD(node_info, log_time_ahead_ms),

@@ -37,7 +37,7 @@ struct node_info {
     uint64_t used_memory, maxmemory, data_size, maxdata, memory_only;
     uint64_t disk_free, disk_reserve, writes_refused, has_majority, loading, rival_node;
     uint64_t archive_gaps, archive_files_dropped, backup_last_time, backups_in_progress;
-    uint64_t clock_jump_ms, clock_skew_ms, log_time_ahead_ms;
+    uint64_t clock_jump_ms, clock_skew_ms, log_time_ahead_ms, partial_transactions;
     uint64_t keys; /* of all databases */
     uint32_t shard_count;
     struct shard_info *shards;

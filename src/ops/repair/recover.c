@@ -140,7 +140,8 @@ static bool convert_rows(struct run *run, uint32_t id)
     return is_ok;
 }
 
-/* REQUIRES: no shard has a P row. A repeated run would otherwise miss its outcome. */
+/* Also deletes the R rows, because the operator accepts the data as they are.
+ * REQUIRES: no shard has a P row. A repeated run would otherwise miss its outcome. */
 static bool delete_decisions(struct run *run, uint32_t id)
 {
     struct meta meta = {0};
@@ -148,8 +149,9 @@ static bool delete_decisions(struct run *run, uint32_t id)
     bool is_converted;
     struct kv *kv =
         recover_open_rows(run->options, run->plan, id, &meta, &is_converted, run->error);
-    bool is_ok =
-        kv != NULL && recover_list_rows(kv, ROW_KIND_DECISION, ROW_DELETE, &rows, run->error);
+    bool is_ok = kv != NULL &&
+                 recover_list_rows(kv, ROW_KIND_DECISION, ROW_DELETE, &rows, run->error) &&
+                 recover_list_rows(kv, ROW_KIND_DEPENDENCY, ROW_DELETE, &rows, run->error);
     if (is_ok && rows.size > 0) {
         struct kv_batch *batch = new_batch(kv, buf_bytes(&rows));
         is_ok = DURABLE_STEP(recover_converted, kv->ops->write(kv, batch, run->error)) == KV_OK;

@@ -84,6 +84,16 @@ bool shard_is_readable(const struct shard *shard)
     return members_find(&shard->members, shard->node_id) != NULL;
 }
 
+bool shard_is_verified(const struct shard *shard)
+{
+    return shard_may_execute(shard) || (shard_is_readable(shard) && raft_is_verified(shard->raft));
+}
+
+struct bytes shard_lineage(const struct shard *shard)
+{
+    return shard->has_lost_rows ? bytes_of(NULL, 0) : store_applied(shard->fsm.store).lineage;
+}
+
 bool shard_has_lost_entry(const struct shard *shard, const struct entry *entry)
 {
     return entry->kind == ENTRY_ROWS && !shard->has_lost_rows &&

@@ -333,6 +333,11 @@ bool shard_fails_reads(const struct shard *shard);
  * clients must not read an older state than before the restart. The same holds after it has
  * diverged. O(members). */
 bool shard_is_readable(const struct shard *shard);
+/* True if it is readable, and the current leader is known to have its committed entries. */
+bool shard_is_verified(const struct shard *shard);
+
+/* Returns the lineage of the applied rows (base/codec/lineage.h), valid until the next entry. */
+struct bytes shard_lineage(const struct shard *shard);
 
 /* True if this node once applied the entry, but a snapshot of another history has replaced it since
  * (raft/core/DIVERGENCE.md). REQUIRES: its index is at most the applied index. */

@@ -132,8 +132,7 @@ static void keep_meta_rows(struct receiving *receiving)
     struct row row;
     while (rows_next(&rest, &row) == ROWS_OK) {
         uint8_t kind = row.key.size > 0 ? row.key.data[0] : 0;
-        if (kind == ROW_KIND_META || kind == ROW_KIND_KEYSPACE || kind == ROW_KIND_PREPARED ||
-            kind == ROW_KIND_DECISION)
+        if (kind == ROW_KIND_META || kind == ROW_KIND_KEYSPACE || row_kind_is_of_transactions(kind))
             rows_append(&receiving->meta_rows, ROW_PUT, row.key, row.value);
     }
 }

@@ -174,10 +174,20 @@ static bool is_permitted_while_loading(const struct command *command)
            command_flushes(command);
 }
 
-static bool is_permitted_beside_rival(const struct command *command)
+static bool is_permitted_with_doubtful_data(const struct command *command)
 {
     return is_permitted_while_loading(command) && !command_flushes(command) &&
            (command->runs & RUN_QUEUE) == 0;
+}
+
+static inline enum refusal_reason find_doubt(const struct session *session,
+                                             const struct command *command)
+{
+    const struct requests *requests = requests_of(session);
+    if ((requests->rival_node == 0 && requests->has_partial_transactions == 0) ||
+        is_permitted_with_doubtful_data(command))
+        return REFUSAL_NONE;
+    return requests->rival_node != 0 ? REFUSAL_RIVAL : REFUSAL_PARTIAL;
 }
 
 static bool is_refused_while_subscribed(const struct session *session,
@@ -219,8 +229,8 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal,
         return REFUSAL_NO_MULTI;
     if (is_denied_by_acl(refusal, session))
         return REFUSAL_ACL;
-    if (requests_of(session)->rival_node != 0 && !is_permitted_beside_rival(command))
-        return REFUSAL_RIVAL;
+    if (find_doubt(session, command) != REFUSAL_NONE)
+        return find_doubt(session, command);
     if (requests_of(session)->loading_error != NULL && !is_permitted_while_loading(command))
         return REFUSAL_LOADING;
     if (session->transaction != NULL && (command->flags & CMD_DENYOOM) != 0 &&
@@ -337,6 +347,16 @@ static void append_denial(struct buf *out, const struct refusal *refusal,
                              refusal->denial, refusal->position, false, out);
 }
 
+static void append_doubt(struct buf *out, const struct requests *requests)
+{
+    if (requests->rival_node != 0)
+        buf_printf(out, "Node %llu " RIVAL_TEXT, (unsigned long long)requests->rival_node);
+    else
+        buf_append_string(out, "A shard has lost its part of a transaction, because nodes have "
+                               "started from older copies. Restore a backup, or continue with "
+                               "these data by CONFIG SET accept-partial-transactions yes");
+}
+
 /* Appends the text of the error without its code, and sets *code. */
 static void append_error_text(struct buf *out, const struct refusal *refusal,
                               const struct session *session, const char **code)
@@ -383,9 +403,9 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
         append_denial(out, refusal, session, code);
         break;
     case REFUSAL_RIVAL:
+    case REFUSAL_PARTIAL:
         *code = "CLUSTERDOWN ";
-        buf_printf(out, "Node %llu " RIVAL_TEXT,
-                   (unsigned long long)requests_of(session)->rival_node);
+        append_doubt(out, requests_of(session));
         break;
     case REFUSAL_LOADING:
         append_error_with_code(out, requests_of(session)->loading_error, code);
@@ -428,6 +448,8 @@ bool refusal_append_lost_permission(struct session *session, struct buf *out)
     else if (is_denied_by_acl(&refusal, session))
         refusal.reason = REFUSAL_ACL;
     else
+        refusal.reason = find_doubt(session, refusal.command);
+    if (refusal.reason == REFUSAL_NONE)
         return false;
     const char *code;
     struct buf text = {0};

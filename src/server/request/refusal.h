@@ -19,6 +19,7 @@ enum refusal_reason {
     REFUSAL_LONG_KEY,    /* a key is longer than OBJECT_KEY_MAX */
     REFUSAL_ACL,         /* the user lacks a permission */
     REFUSAL_RIVAL,
+    REFUSAL_PARTIAL,     /* a shard has lost its part of a transaction */
     REFUSAL_LOADING,     /* an import is incomplete */
     REFUSAL_MEMORY,      /* the data have reached their limit (only in MULTI) */
     REFUSAL_REPLICAS,    /* min-replicas-to-write is not met (only in MULTI) */
@@ -49,8 +50,9 @@ bool refusal_is_needed(struct refusal *refusal, const struct session *session);
  * return an error. If the refused command is EXEC itself, the caller ends the transaction. */
 void refusal_reply(const struct refusal *refusal, struct session *session, struct reply *reply);
 
-/* Checks the login and the permissions for a request that has waited in exec. If the request is not
- * permitted any more, logs the denial, appends the error with its code, and returns true. */
+/* Checks the login, the permissions and doubts about the data for a request that has waited in
+ * exec. If the request is not permitted any more, logs the denial, appends the error with its code,
+ * and returns true. */
 bool refusal_append_lost_permission(struct session *session, struct buf *out);
 
 /* Returns whether the command is valid inside a transaction, whatever the state of the node is. */

@@ -60,8 +60,9 @@ struct requests {
     struct script_kills script_kills;
     /* The static error for the commands that need complete data; NULL: the data are complete. */
     const char *loading_error;
-    uint64_t rival_node;    /* see server_set_rival */
-    struct buf denial_text; /* the last error that permissions.h has passed to exec */
+    uint64_t rival_node;               /* see server_set_rival */
+    uint64_t has_partial_transactions; /* 0 or 1, as a metric */
+    struct buf denial_text;            /* the last error that permissions.h has passed to exec */
     /* The last time when waiting for the disk would have delayed other work: a request whose reply
      * waits for no gate, or a turn with many requests. In microseconds since boot. */
     uint64_t other_work_us;

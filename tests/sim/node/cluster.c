@@ -8,6 +8,7 @@
 #include "base/util/mutants.h"
 #include "node/internal.h"
 #include "raft/group/internal.h"
+#include "exec/exec.h"
 
 enum {
     MILLION = 1000000,
@@ -566,6 +567,15 @@ static void step_node(struct cluster *cluster, int at)
         turn(cluster, at);
 }
 
+static void check_partial_transactions(struct cluster *cluster)
+{
+    for (int i = 0; i < cluster->node_count && !cluster->tears_transactions; i++) {
+        if (cluster->nodes[i].is_running &&
+            exec_has_partial_transactions(cluster->nodes[i].world.node->exec))
+            cluster_violation(cluster, "L13: node %d reports a partial transaction", i + 1);
+    }
+}
+
 void cluster_step(struct cluster *cluster)
 {
     cluster->steps++;
@@ -584,6 +594,7 @@ void cluster_step(struct cluster *cluster)
         cluster_wipe(cluster);
     for (int i = 0; i < cluster->node_count; i++)
         step_node(cluster, i);
+    check_partial_transactions(cluster);
     if (cluster->scenario != NULL && cluster->scenario->step != NULL)
         cluster->scenario->step(cluster->scenario);
     if (cluster->loses_writes || cluster->has_no_clients)

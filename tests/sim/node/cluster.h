@@ -82,8 +82,9 @@ struct cluster {
     /* A run for transactions in which all shards work most of the time: it has three nodes, three
      * shards, and only the faults of a gentle aimer. */
     bool is_gentle;
-    bool loses_writes; /* the nodes may apply different entries at an index (power_cuts.c) */
-    bool reuses_terms; /* a term may have a second leader */
+    bool tears_transactions; /* a shard may lose its part of a transaction (past/copies.c) */
+    bool loses_writes;       /* the nodes may apply different entries at an index (power_cuts.c) */
+    bool reuses_terms;       /* a term may have a second leader */
     struct scenario *scenario; /* NULL: none */
     bool has_no_clients;       /* except those of the scenario */
     struct prng prng;

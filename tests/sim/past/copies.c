@@ -9,13 +9,15 @@
  *   - No node fails, and all have the same rows in the end.
  *   - A replica that has diverged serves no reads.
  *   - A write that all nodes that went back have applied is newer than the data of the others. No
- *     later read misses it, at any node. */
+ *     later read misses it, at any node.
+ *   - The transfers between accounts are whole, or a node has reported that they are not. */
 #include "../node/cluster.h"
 #include "../node/op.h"
 #include "../node/talk.h"
 #include "node/internal.h"
 #include "raft/group/internal.h"
 #include "scenarios.h"
+#include "exec/exec.h"
 
 enum {
     MILLION = 1000000,
@@ -28,6 +30,10 @@ enum {
 };
 
 #define WRITE_NEW_KEYS "MSET new0 1 new1 1 new2 1 new3 1 new4 1 new5 1 new6 1 new7 1\r\n"
+
+#define READ_BALANCE                                                                               \
+    "EVAL \"local sum = 0 for i = 0, 7 do "                                                        \
+    "sum = sum + (redis.call('GET', 'account' .. i) or 0) end return sum\" 0\r\n"
 
 struct copies {
     struct scenario scenario;
@@ -42,6 +48,7 @@ struct copies {
     bool writes;
     struct talk writers[TALKS], readers[TALKS];
     bool has_new_keys; /* Each key new0, new1, ... has the value 1. */
+    bool has_report;   /* of a partial transaction */
     uint64_t returns, divergences, reads;
 };
 
@@ -151,7 +158,9 @@ static void step_writer(struct cluster *cluster, struct talk *talk)
     if (talk->unsent.size == 0 && prng_chance(prng, MILLION / 2))
         buf_printf(&talk->unsent, "INCR n%u\r\n", a);
     else if (talk->unsent.size == 0)
-        buf_printf(&talk->unsent, "MULTI\r\nINCR n%u\r\nRPUSH list%u x\r\nEXEC\r\n", a, b);
+        buf_printf(&talk->unsent,
+                   "MULTI\r\nINCR account%u\r\nDECR account%u\r\nRPUSH list%u x\r\nEXEC\r\n", a, b,
+                   b);
     talk_send(talk);
     while (talk_next_reply(talk, &reply))
         continue;
@@ -191,6 +200,22 @@ static void check_diverged_replicas(struct copies *copies)
     }
 }
 
+/* Acts as an operator who continues with the data. */
+static void accept_partial_transactions(struct copies *copies)
+{
+    struct cluster *cluster = copies->cluster;
+    for (int at = 0; at < cluster->node_count; at++) {
+        struct cluster_node *node = &cluster->nodes[at];
+        copies->has_report |=
+            node->is_running && exec_has_partial_transactions(node->world.node->exec);
+        if (!node->is_running || !copies->has_report ||
+            node->world.config.accept_partial_transactions)
+            continue;
+        node->world.config.accept_partial_transactions = true;
+        node_apply_config(node->world.node);
+    }
+}
+
 static void step(struct scenario *scenario)
 {
     struct copies *copies = CONTAINER_OF(scenario, struct copies, scenario);
@@ -200,6 +225,7 @@ static void step(struct scenario *scenario)
     if (!cluster->loses_writes)
         return;
     check_diverged_replicas(copies);
+    accept_partial_transactions(copies);
     if (copies->writes && prng_chance(&cluster->prng, MILLION / 4))
         step_writer(cluster, &copies->writers[prng_below(&cluster->prng, TALKS)]);
     if (copies->has_new_keys)
@@ -364,6 +390,44 @@ static void go_back_behind_leader(struct copies *copies)
     write_for(copies, 2000000);
 }
 
+static bool is_balanced_or_reported(const struct cluster *cluster)
+{
+    struct copies *copies = copies_of(cluster);
+    struct talk *talk = &copies->writers[0];
+    struct bytes reply;
+    if (copies->has_report || (talk_next_reply(talk, &reply) && reply_starts(reply, ":0\r\n")))
+        return true;
+    if (talk->taken > 0)
+        buf_append_string(&talk->unsent, READ_BALANCE);
+    talk_send(talk);
+    return false;
+}
+
+static bool has_no_partial_transactions(const struct cluster *cluster)
+{
+    for (int at = 0; at < cluster->node_count; at++) {
+        const struct cluster_node *node = &cluster->nodes[at];
+        if (node->is_running && exec_has_partial_transactions(node->world.node->exec))
+            return false;
+    }
+    return true;
+}
+
+static void check_transfers(struct copies *copies)
+{
+    struct cluster *cluster = copies->cluster;
+    struct talk *talk = &copies->writers[0];
+    cluster_wait_for(cluster, cluster_has_converged, "to agree after the copies");
+    while (!talk_connect(talk, cluster, &cluster->prng, 0))
+        talk_hang_up(talk);
+    buf_append_string(&talk->unsent, READ_BALANCE);
+    cluster_wait_for(cluster, is_balanced_or_reported, "whole transactions, or a report (L13)");
+    talk_hang_up(talk);
+    for (uint64_t until_us = cluster->now_us + MILLION; cluster->now_us < until_us;)
+        cluster_step(cluster); /* Further losses are noticed, and accepted. */
+    cluster_wait_for(cluster, has_no_partial_transactions, "to accept the partial transactions");
+}
+
 void copies_run(uint64_t seed, bool is_traced)
 {
     struct copies copies = {.scenario = {.step = step, .hang_up = hang_up}, .victim.node = -1};
@@ -377,7 +441,7 @@ void copies_run(uint64_t seed, bool is_traced)
     cluster_run_with_faults(cluster);
     cluster_end_well(cluster);
 
-    cluster->loses_writes = cluster->reuses_terms = true;
+    cluster->loses_writes = cluster->reuses_terms = cluster->tears_transactions = true;
     cluster->options.step_us_max = 10000;
     for (int at = 0; at < cluster->node_count; at++)
         cluster->nodes[at].world.config.flush_age_ms = prng_below(&cluster->prng, 2) ? 1 : 60000;
@@ -386,6 +450,7 @@ void copies_run(uint64_t seed, bool is_traced)
         go_back_behind_leader(&copies);
     else
         go_back_together(&copies);
+    check_transfers(&copies);
     cluster_check_agreement(cluster);
     cluster_trace(cluster, "done: %llu returns to a copy, %llu steps with a divergence, %llu reads",
                   (unsigned long long)copies.returns, (unsigned long long)copies.divergences,

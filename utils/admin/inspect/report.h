@@ -10,7 +10,7 @@
 #include "raft/membership/identity.h"
 #include "raft/wal/format.h"
 
-enum { RECORD_KINDS = 8, ROW_KINDS = 10 }; /* the last row kind means "unknown" */
+enum { RECORD_KINDS = 8, ROW_KINDS = 11 }; /* the last row kind means "unknown" */
 
 struct segment_report {
     uint64_t number;

@@ -7,7 +7,7 @@
 #include "base/codec/row_key.h"
 #include "fsm/store/meta.h"
 
-static const char kinds[] = "DEGKMNPST";
+static const char kinds[] = "DEGKMNPRST";
 
 size_t row_kind_index(struct bytes key)
 {

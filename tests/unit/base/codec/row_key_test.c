@@ -85,6 +85,7 @@ static void encode(struct buf *out, const struct row_key *key)
         return;
     case ROW_KIND_CHANGES:
     case ROW_KIND_DECISION:
+    case ROW_KIND_DEPENDENCY:
     case ROW_KIND_FINISH:
     case ROW_KIND_PREPARED:
     case ROW_KIND_VALUES: /* row_key_decode refuses these rows */

@@ -487,6 +487,36 @@ static void a_new_leader_keeps_the_locks_until_the_finish_is_applied(void **stat
     settle(p);
 }
 
+static void a_participant_does_not_wait_for_a_term_that_its_first_shard_has_lost(void **state)
+{
+    struct participant_box *p = *state;
+    struct attempt *attempt = begin_attempt(p, 0);
+    attempt->id.term += 5;
+    assert_string_equal(step(p, attempt, OTHER, "SET {a}k new"), OK);
+    assert_int_equal(prepare(p, attempt), TXN_OK);
+    attempt->is_running = false;
+    settle(p);
+    assert_string_equal(get(p), OLD);
+}
+
+static void dependencies_on_earlier_terms_are_deleted(void **state)
+{
+    struct participant_box *p = *state;
+    for (int term = 0; term < 6; term++) {
+        decide(p, prepare_change(p));
+        settle(p);
+        lose(p->f, OTHER);
+        win(p->f);
+    }
+    struct buf rows = read_rows(p->f, FIRST, ROW_KIND_DEPENDENCY);
+    struct bytes rest = buf_bytes(&rows);
+    int count = 0;
+    for (struct row row; rows_next(&rest, &row) == ROWS_OK;)
+        count++;
+    assert_int_equal(count, 2);
+    buf_free(&rows);
+}
+
 static void a_restart_finishes_a_decided_transaction_and_aborts_another(void **state)
 {
     struct participant_box *p = *state;
@@ -703,6 +733,8 @@ int main(void)
         TEST(a_silent_participant_ends_only_when_its_attempt_has_ended),
         TEST(a_participant_ends_when_its_first_shard_loses_its_leader),
         TEST(a_new_leader_keeps_the_locks_until_the_finish_is_applied),
+        TEST(a_participant_does_not_wait_for_a_term_that_its_first_shard_has_lost),
+        TEST(dependencies_on_earlier_terms_are_deleted),
         TEST(a_restart_finishes_a_decided_transaction_and_aborts_another),
         TEST(a_replica_does_not_read_a_key_of_a_prepared_participant),
         TEST(a_full_disk_refuses_a_step_but_neither_a_delete_nor_a_finish),
