@@ -239,9 +239,8 @@ def test_every_node_has_the_libraries():
         for client in clients.values():
             same(len(client("FUNCTION", "LIST")), 1)
         for i in range(10):  # keys of all shards
-            reply = next(iter(clients.values()))("FCALL", "add", 1, f"k{i}")
-            if reply != 2:
-                same(clients[reply.decode().rsplit(":", 1)[1]]("FCALL", "add", 1, f"k{i}"), 2)
+            wait_for(lambda: any(client("FCALL", "add", 1, f"k{i}") == 2
+                                 for client in clients.values()), what="the leader's reply")
         leader = nodes.leader()
         nodes[leader].kill()
         same(nodes.on_leader("FUNCTION", "LOAD", "REPLACE",
