@@ -1,7 +1,9 @@
-"""Pipelines over several shards of a cluster: batches of reads, and `pipeline-order shard`."""
+"""Pipelines over several shards of a cluster: batches, and `pipeline-order shard`."""
 
 import contextlib
 import threading
+
+import pytest
 
 from cluster import Cluster
 from quoin import same, shared, wait_for
@@ -92,6 +94,43 @@ def test_consecutive_reads_are_one_request():
     wait_for(is_batched, 30, "one forwarded request for all reads")
 
 
+def test_consecutive_writes_are_one_request():
+    nodes("all")
+    before, calls = requests_sent(1), total_of("incr")
+    with Client(cluster().port(1)) as client:
+        same(client.pipeline(*[("INCR", name) for name in keys("write", 100)]), [1] * 100)
+        same((requests_sent(1), total_of("incr"), total_of("exec")), (before + 1, calls + 100, 0))
+        same(client("WAIT", 2, 0), 2)
+
+
+@pytest.mark.parametrize("rule", ["+set", "-exec", "-hset"])
+def test_batched_writes_reply_like_single_ones(rule):
+    nodes("all")
+    a, b, c, d = names = keys("writes", 4)
+    writes = [("SET", a, "text"), ("HSET", b, "f", 1), ("RPUSH", c, 1), ("INCR", d), ("INCR", a),
+              ("SADD", b, 1), ("RPUSH", c, 2), ("SET", d, 1, "EX", 0), ("SET", a, 1, "NX")]
+    requests = [*writes, ("SET", a, 2, "GET"), *writes, ("SET",), *writes,
+                ("LTRIM", c, 0, 0), *writes, ("MGET", a, d), ("LRANGE", c, 0, -1),
+                ("DEL", *names)]
+    with Client(cluster().port(1)) as client:
+        same(client("ACL", "SETUSER", rule, "on", "nopass", "~*", "+@all", rule), b"OK")
+        same(client("AUTH", rule, "x"), b"OK")
+        same(client.pipeline(*requests), [client(*request) for request in requests])
+
+
+@pytest.mark.parametrize("second", [("DEL", TAGS[0] + "jobs"), ("LPUSH", TAGS[0] + "jobs", 2)])
+def test_a_blocked_client_is_served_between_two_writes(second):
+    nodes("all")
+    others = [("SET", name, 1) for name in keys("other", 8)]
+    with Client(cluster().port(1)) as client, \
+            Client(cluster().port(cluster().leader(0))) as worker:
+        worker.send("BLPOP", TAGS[0] + "jobs", 0)
+        assert not worker.has_input(0.3)
+        client.pipeline(*others, ("LPUSH", TAGS[0] + "jobs", 1), second, *others)
+        same(worker.read()[1], b"1")
+        client("DEL", TAGS[0] + "jobs")
+
+
 def test_batched_reads_reply_like_single_ones():
     nodes("all")
     a, b, c, d = keys("like", 4)
@@ -151,9 +190,10 @@ def test_with_order_by_shard_only_simple_commands_overtake():
         same(client("MGET", first, second, third), [b"11", b"0", b"3"])
 
 
-def test_parallel_writes_take_effect_once_while_leaders_fail():
-    nodes("shard")
-    origin, names, count = node_with_fewest_shards(), keys("once", SHARDS), 0
+@pytest.mark.parametrize("order", ["all", "shard"])
+def test_writes_take_effect_once_while_leaders_fail(order):
+    nodes(order)
+    origin, names, count = node_with_fewest_shards(), keys(f"once-{order}", SHARDS), 0
     requests = [(command, name) for _ in range(25) for command in ("INCR", "GET") for name in names]
     with Client(cluster().port(origin), timeout=90) as client:
         for victim in [number for number in cluster().running() if number != origin]:

@@ -107,6 +107,9 @@ enum command_trait {
      * commands that change them (ACL LIST). */
     TRAIT_SHOWS_CATALOG = 1 << 22,
     TRAIT_SECTIONS = 1 << 23, /* RUN_LOCAL; its arguments name sections of the metrics (INFO) */
+    /* Its reply is short unless an option asks for data, and it adds little more than its arguments
+       (SET, but not SETRANGE). */
+    TRAIT_SMALL_WRITE = 1 << 24,
 };
 
 enum { COMMAND_REPORT_AT = 3 }; /* the argument after OBSERVE NODE id */

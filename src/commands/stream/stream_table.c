@@ -198,6 +198,7 @@ const struct command stream_commands[] = {
         .group = GROUP_STREAM,
         .arity = -5,
         .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,
+        .traits = TRAIT_SMALL_WRITE,
         .function = stream_xadd,
         .key_specs = {KEY_AT(1, KEY_RW | KEY_UPDATE)},
         .syntax = "key [NOMKSTREAM]@6.2.0 [KEEPREF | DELREF | ACKED]@8.2.0 "

@@ -129,3 +129,6 @@ bool txn_is_woken(const struct txn *txn);
 /* To be called when the client has disconnected during the task. Ends the transaction if it has not
  * begun to execute, or if it would take an element for nobody. */
 void txn_handle_disconnect(struct txn *txn);
+
+/* Returns whether the attempt has changed a key for which a request is blocked. */
+bool txn_wakes_requests(const struct txn *txn);

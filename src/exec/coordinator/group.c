@@ -126,14 +126,20 @@ static void move_attempt(struct txn *from, struct txn *to)
     txn_leave_attempt(from);
 }
 
-/* A blocked request must get its data before the next transaction can take it. */
-static bool may_add_transaction(const struct txn *txn)
+bool txn_wakes_requests(const struct txn *txn)
 {
     for (uint32_t i = 0; i < txn->count; i++) {
         if (txn->participants[i].wakes)
-            return false;
+            return true;
     }
-    return txn->sent_size < EXEC_ENTRY_CLOSE_SIZE && txn_task(txn)->lost_text == NULL;
+    return false;
+}
+
+/* A blocked request must get its data before the next transaction can take it. */
+static bool may_add_transaction(const struct txn *txn)
+{
+    return !txn_wakes_requests(txn) && txn->sent_size < EXEC_ENTRY_CLOSE_SIZE &&
+           txn_task(txn)->lost_text == NULL;
 }
 
 struct txn *txn_pass_on_attempt(struct txn *txn)

@@ -369,8 +369,13 @@ static void execute_request(struct task *task, struct deferred_commands *deferre
         call_check_reply(c, reply_begin);
     if (c->fails_task)
         undo_fail_task_with_reply(task, reply_begin);
-    if (task->request->is_dropped && !task->is_aborted && !task_has_failed(task))
+    if (task->is_aborted || task_has_failed(task))
+        return;
+    const struct exec_origin *origin = task->request->origin;
+    if (task->request->is_dropped)
         txn_fail(task_txn(task), BYTES_LITERAL("UNBLOCKED The client has disconnected"));
+    else if (origin != NULL && origin->must_not_wake && txn_wakes_requests(task_txn(task)))
+        txn_fail(task_txn(task), BYTES_LITERAL("TRYAGAIN A client is blocked on one of the keys"));
 }
 
 /* The events and messages of a request without a decision also need the first shard. So does a

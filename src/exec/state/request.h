@@ -166,6 +166,7 @@ struct exec_origin {
     /* The origin node needs to know when the request is being executed
      * (router/forward/notice.h). */
     bool is_suspect;
+    bool must_not_wake;           /* REPORT_FLAG_WAITERS */
     struct report_writer *report; /* collects what the request does (router/forward/report.h) */
 };
 

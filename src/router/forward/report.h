@@ -37,7 +37,9 @@ enum report_flag {
     /* CLIENT TRACKING with transactions over several shards: the report has `positions`. The origin
      * returns the result only when it has applied them, and the leaders announce their commits. */
     REPORT_FLAG_POSITIONS = 1 << 4,
-    REPORT_FLAGS = (1 << 5) - 1,
+    /* A transaction over shards fails if it would wake a blocked request. */
+    REPORT_FLAG_WAITERS = 1 << 5,
+    REPORT_FLAGS = (1 << 6) - 1,
 };
 
 struct report_options {

@@ -321,6 +321,7 @@ static void start_request(struct proxies *proxies, const struct forward_server_w
         .watch_name = work->request.watch,
         .earlier = work->earlier,
         .is_suspect = (work->request.flags & FORWARD_IS_SUSPECT) != 0,
+        .must_not_wake = (work->request.report_options.flags & REPORT_FLAG_WAITERS) != 0,
         .report = &proxy->report,
     };
     report_writer_reset(&proxy->report, work->request.report_options);

@@ -26,8 +26,6 @@ enum {
 
 static const char *const NO_LEADER =
     "-CLUSTERDOWN No leader was elected within forward-timeout; nothing was changed\r\n";
-static const char *const UNKNOWN =
-    "-INDETERMINATE This node could not find out whether the write was committed\r\n";
 
 static struct forwarded *forwarded_of(const struct session *session)
 {
@@ -191,7 +189,7 @@ bool forwarding_must_hold(const struct session *session, const struct command *c
     ASSERT(session_is_forwarded(session));
     if (forwarded->count > 0)
         return !can_follow(session, command);
-    if (requests_of(session)->forwarding.is_full || pipeline_of(session)->read_batch.number != 0)
+    if (requests_of(session)->forwarding.is_full || pipeline_of(session)->batch.number != 0)
         return true;
     return may_have_lost_replies(session) &&
            repeatable_has_lost_leadership(&pipeline_of(session)->repeatable, session);
@@ -231,7 +229,7 @@ static struct bytes reply_of_answer(const struct origin_answer *answer)
     case ORIGIN_NOT_EXECUTED:
         return bytes_of_string(NO_LEADER);
     case ORIGIN_UNKNOWN:
-        return bytes_of_string(UNKNOWN);
+        return BYTES_LITERAL(FORWARDING_UNKNOWN);
     case ORIGIN_NOT_REPEATED:
         return BYTES_LITERAL("-" FORWARDING_ABORTED "\r\n");
     }
@@ -369,22 +367,27 @@ static uint64_t send_request(struct session *session, uint32_t shard)
     return number;
 }
 
-uint64_t forwarding_send_reads(struct session *session, uint32_t shard,
+uint64_t forwarding_send_batch(struct session *session, uint32_t shard,
                                const struct forward_command *commands, uint32_t count)
 {
+    bool has_writes = pipeline_of(session)->batch.has_writes;
     struct forward_request out = {
-        .flags = (uint8_t)(FORWARD_IS_READ | FORWARD_IS_TRANSACTION |
+        .flags = (uint8_t)((has_writes ? 0 : FORWARD_IS_READ) | FORWARD_IS_TRANSACTION |
                            (session->request->keeps_access ? FORWARD_KEEPS_ACCESS : 0) |
                            (session->login.is_authenticated ? 0 : FORWARD_HAS_NO_LOGIN)),
         .protocol = session->protocol,
         .database = (uint32_t)session->database,
-        .reply_size_max = OUTPUT_STALL_BYTES,
+        .reply_size_max = has_writes ? 0 : OUTPUT_STALL_BYTES,
         .waited_us = session->sessions->now.boot_us - session->arrived_us,
         .user = buf_bytes(&session->login.user->name),
         .report_options.slow_us = UINT32_MAX,
         .commands = commands,
         .command_count = (int)count,
     };
+    if (has_writes) {
+        results_prepare_request(session, &out);
+        out.report_options.flags |= REPORT_FLAG_WAITERS;
+    }
     return send_for_client(session, shard, &out);
 }
 
@@ -468,7 +471,7 @@ static bool begins_parallel_requests(const struct session *session, uint32_t *sh
 bool forwarding_takes_pipelined_request(struct session *session)
 {
     uint32_t shard;
-    if (read_batch_takes_request(session))
+    if (pipeline_batch_takes_request(session))
         return true;
     if (!begins_parallel_requests(session, &shard))
         return false;
@@ -779,13 +782,13 @@ static void handle_answer(struct session *session, const struct origin_answer *a
 {
     if (!NODE_MUTANT(replicas_ignore_leader_replies))
         session->request->leader_reply_us = session->sessions->now.boot_us;
-    if (answer->number == pipeline_of(session)->read_batch.number) {
-        read_batch_handle_answer(session, answer);
-        return;
-    }
     if (answer->index != 0) {
         session_note_write(session, answer->shard);
         pipeline_of(session)->order.has_forwarded_write = true;
+    }
+    if (answer->number == pipeline_of(session)->batch.number) {
+        pipeline_batch_handle_answer(session, answer);
+        return;
     }
     if ((answer->report.flags & REPORT_IS_TRUNCATED) != 0)
         output_mark_truncated(&session->output);
@@ -842,7 +845,7 @@ void forwarding_forget_client(struct session *session)
     if (forwarded->origin != NULL && !NODE_MUTANT(closed_connections_stay_blocked))
         origin_forget_client(forwarded->origin, session->id);
     retry_if_full(requests_of(session));
-    read_batch_drop(session);
+    pipeline_batch_drop(session);
     forwarded->count = 0;
     forwarded->awaited_number = 0;
     gather_free(&forwarded->gather);

@@ -18,8 +18,8 @@
  * further reasons to hold a request.
  *
  * The origin node keeps the order of simple commands for different shards, which costs a round trip
- * at each change of the shard. read_batch.c avoids this for reads. `pipeline-order shard` gives the
- * order up.
+ * at each change of the shard. pipeline_batch.c avoids this for runs of reads or writes.
+ * `pipeline-order shard` gives the order up.
  */
 #pragma once
 
@@ -33,7 +33,10 @@
     "ABORTED A node crashed or was busy for too long with this request, so it is not repeated; "   \
     "nothing was changed"
 
-enum { READ_BATCH_MAX = 128 }; /* requests */
+#define FORWARDING_UNKNOWN                                                                         \
+    "-INDETERMINATE This node could not find out whether the write was committed\r\n"
+
+enum { PIPELINE_BATCH_MAX = 128 }; /* requests */
 
 struct forward_command;
 struct origin;
@@ -182,26 +185,29 @@ void forwarding_forget_client(struct session *session);
 /* ---- pipelines over several shards ---- */
 
 /* To be called before a request is passed to exec. Returns true if the request is sent or held
- * instead, or has got its reply from a read batch. REQUIRES: pipeline_crosses_shards. */
+ * instead. REQUIRES: pipeline_crosses_shards. */
 bool forwarding_takes_pipelined_request(struct session *session);
 
-/* Consecutive reads of a client that one transaction executes. Only read_batch.c changes this
- * struct. All zero is valid. */
-struct read_batch {
+/* Consecutive reads or writes of a client that one transaction executes. Only pipeline_batch.c
+ * changes this struct. All zero is valid. */
+struct pipeline_batch {
     uint64_t number;    /* of the transaction at the origin node, until it is answered; 0: none */
     uint32_t count;     /* requests of the batch that have not taken their replies */
     uint32_t unbatched; /* so many requests are known to be executed one by one */
     struct buf replies; /* the answer, whose next reply begins at `at` */
     size_t at;
     uint64_t busy_us; /* the share of each request */
+    bool has_writes;
 };
 
-/* The part of forwarding_takes_pipelined_request for reads. */
-bool read_batch_takes_request(struct session *session);
-void read_batch_handle_answer(struct session *session, const struct origin_answer *answer);
-/* Drops the replies. To be called if a request does not take its reply. REQUIRES: the batch is
- * answered, or the client has disconnected. */
-void read_batch_drop(struct session *session);
+/* Completes the request with its reply from the batch. REQUIRES: `count` is above 0, and `number`
+ * is 0. */
+void pipeline_batch_take_reply(struct session *session);
+/* The part of forwarding_takes_pipelined_request for `pipeline-order all`. */
+bool pipeline_batch_takes_request(struct session *session);
+void pipeline_batch_handle_answer(struct session *session, const struct origin_answer *answer);
+/* To be called when the client disconnects. */
+void pipeline_batch_drop(struct session *session);
 
 /* Returns whether the command can be sent without waiting for its reply. Its reply must not change
  * the state of the connection. */
@@ -210,6 +216,6 @@ bool forwarding_is_independent(const struct session *session, const struct comma
 /* Returns false if a request that follows no forwarded one must be held before it is sent. */
 bool forwarding_may_send_first(struct session *session);
 
-/* Sends the commands, which only read, as one transaction. Returns its number. */
-uint64_t forwarding_send_reads(struct session *session, uint32_t shard,
+/* Sends the commands of the batch as one transaction. Returns its number. */
+uint64_t forwarding_send_batch(struct session *session, uint32_t shard,
                                const struct forward_command *commands, uint32_t count);

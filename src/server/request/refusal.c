@@ -267,6 +267,14 @@ bool refusal_permits_queueing(const struct session *session, const struct bytes 
            !(parsed->has_large_argument && call_has_long_key(command, argv, argc));
 }
 
+bool refusal_permits_user(const struct session *session, const struct following_request *next)
+{
+    struct refusal ignored = {0};
+    struct acl_request request = {next->parsed->command, next->parsed->container, next->argv,
+                                  next->argc};
+    return session->login.user->is_unrestricted || !is_denied(&ignored, session, request);
+}
+
 /* Appends at most `max` bytes of the text, up to the first NUL byte. */
 static void append_truncated(struct buf *out, struct bytes text, size_t max)
 {

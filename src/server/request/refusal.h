@@ -59,3 +59,6 @@ bool refusal_append_lost_permission(struct session *session, struct buf *out);
 struct parsed_request;
 bool refusal_permits_queueing(const struct session *session, const struct bytes *argv, int argc,
                               const struct parsed_request *parsed);
+
+/* Returns whether the user may run a later request. REQUIRES: refusal_permits_queueing. */
+bool refusal_permits_user(const struct session *session, const struct following_request *next);

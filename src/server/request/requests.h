@@ -83,7 +83,7 @@ struct pipeline {
     struct order order;
     struct repeatable repeatable;
     struct forwarded forwarded;
-    struct read_batch read_batch;
+    struct pipeline_batch batch;
 };
 
 static inline struct pipeline *pipeline_of(const struct session *session)

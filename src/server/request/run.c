@@ -268,6 +268,11 @@ static void execute_request(struct session *session)
     const struct command *command = parsed->command, *container = parsed->container;
     pipeline->stats = parsed->stats;
     session_note_command(session, command, container);
+    if (pipeline->batch.count > 0 && pipeline->batch.number == 0) {
+        session->request->command = command;
+        pipeline_batch_take_reply(session);
+        return;
+    }
     struct refusal refusal = {.command = command, .container = container};
     if (command != NULL && (command->runs & RUN_WRAPS) != 0 && session->request->token == NULL &&
         (once_ends_transaction(session) || !refusal_is_needed(&refusal, session))) {
@@ -284,7 +289,6 @@ static void execute_request(struct session *session)
         if (refusal.reason == REFUSAL_STALE_USERS &&
             stale_users_delay_request(requests_of(session)->logins, session))
             return;
-        read_batch_drop(session);
         bool is_exec = command != NULL && (command->runs & RUN_QUEUE) != 0;
         if (is_exec)
             command_stats_show_request(session, command); /* EXEC has ended the transaction */

@@ -99,7 +99,7 @@ static void store_request(struct input *input, const uint8_t *base)
  * memory of the parser, and the next request would overwrite them. */
 static bool can_parse_more(const struct input *input)
 {
-    uint32_t count_max = input->rules.batches_reads ? READ_BATCH_MAX : INPUT_AHEAD_MAX;
+    uint32_t count_max = input->rules.has_batches ? PIPELINE_BATCH_MAX : INPUT_AHEAD_MAX;
     return input->count < count_max && input->arg_count < INPUT_AHEAD_ARGS &&
            !input->parser.is_inline;
 }

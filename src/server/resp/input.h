@@ -33,8 +33,8 @@ struct input_request {
 
 struct input_rules {
     struct resp_limits limits;
-    bool is_trusted;    /* The client has logged in, or needs no password. */
-    bool batches_reads; /* READ_BATCH_MAX replaces INPUT_AHEAD_MAX. */
+    bool is_trusted;  /* The client has logged in, or needs no password. */
+    bool has_batches; /* PIPELINE_BATCH_MAX replaces INPUT_AHEAD_MAX. */
 };
 
 /* All zero is valid and empty. */

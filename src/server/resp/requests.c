@@ -29,7 +29,7 @@ static enum input_err parse_input(struct connection *connection)
         .limits = RESP_LIMITS_DEFAULT,
         .is_trusted = session->peer.side_port == NULL &&
                       (session->login.is_authenticated || !login_is_required(session))};
-    rules.batches_reads = pipeline_crosses_shards(session);
+    rules.has_batches = pipeline_crosses_shards(session);
     rules.limits.bulk_max = session->sessions->config->proto_max_bulk_len;
     return input_parse(&connection->input, &rules);
 }

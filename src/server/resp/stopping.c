@@ -66,6 +66,11 @@ bool acceptor_stop_clients(struct acceptor *acceptor, bool may_wait)
         struct session *session = CONTAINER_OF(at, struct session, all_link);
         if (session->is_closing_soon || wait_at_stop(session) == WAIT_STOP_KEEPS)
             continue;
+        if (may_wait && pipeline_of(session)->batch.count > 0 && !session->is_closing &&
+            !awaits_forwarded_poison_request(session)) {
+            is_done = false; /* The requests of a batch must still take their replies. */
+            continue;
+        }
         if (!session->is_closing)
             session_close_after_output(session);
         forwarding_end_blocked_request(session);
