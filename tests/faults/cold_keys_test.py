@@ -8,6 +8,7 @@ import pytest
 
 from options import OPTIONS
 from quoin import Server, ask, asks, same, wait_for
+from resp import Error
 
 MIB = 1 << 20
 DATA = 512 * MIB if OPTIONS.soak else 128 * MIB
@@ -177,3 +178,33 @@ def test_many_readers_of_cold_keys_all_get_their_own():
                 same(client.read(), value_of((number * 131 + turn * 977) % 4000))
         for client in clients:
             client.close()
+
+
+PARTS = [b"%040d" % number for number in range(100)]
+WHOLE_VALUES = {  # name: (the write of about 4 KB, the change of a part)
+    "string": (("SET", "k", b"".join(PARTS)), "APPEND k x"),
+    "hash": (("HSET", "k", *PARTS), "HINCRBY k n 1"),
+    "set": (("SADD", "k", *PARTS), "SPOP k"),
+    "zset": (("ZADD", "k", *(word for part in PARTS for word in (1, part))), "ZINCRBY k 1 n"),
+}
+
+
+@pytest.mark.parametrize("name", WHOLE_VALUES)
+def test_a_value_that_was_written_whole_is_not_logged_whole_again_and_again(name):
+    write, change = WHOLE_VALUES[name]
+    with Server() as server:
+        for requests in ([f"EXPIRE k {1000 + n}" for n in range(12)], [change] * 12):
+            with server.client() as client:
+                client.pipeline(("DEL", "k"), write)
+            server.restart()
+            with server.client() as client:
+                logged = []
+                for request in requests:
+                    assert not isinstance(client(*request.split()), Error)
+                    logged.append(int(server.info("persistence")["wal_bytes_written"]))
+                if request != "APPEND k x":  # It logs the chunk with the end of the string.
+                    assert logged[-1] - logged[1] < 10 * 1000, logged
+                digest = client("DEBUG", "DIGEST-VALUE", "k")
+            server.restart(hard=True)
+            with server.client() as client:
+                ask(client, "DEBUG DIGEST-VALUE k", digest)

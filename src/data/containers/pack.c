@@ -11,6 +11,7 @@
 #include "data/containers/pack.h"
 
 #include "base/util/endian.h"
+#include "base/util/hash.h"
 #include "base/util/mem.h"
 #include "base/util/number.h"
 
@@ -580,4 +581,22 @@ struct pack *pack_from_bytes(struct bytes bytes, uint32_t count)
     if (bytes.size > 0)
         memcpy(pack->data, bytes.data, bytes.size);
     return pack;
+}
+
+/* A Bloom filter saves nearly all searches. */
+bool pack_has_distinct_entries(const struct pack *pack, uint32_t skip)
+{
+    uint64_t filter[128] = {0};
+    char scratch[PACK_INT_TEXT_MAX];
+    for (pack_position at = pack_first(pack); at != PACK_END;) {
+        struct bytes text = pack_get(pack, at, scratch);
+        uint64_t hash = hash_bytes(text, 0), *word = &filter[(hash >> 12) % COUNT_OF(filter)];
+        uint64_t bits = (uint64_t)1 << (hash & 63) | (uint64_t)1 << (hash >> 6 & 63);
+        if ((*word & bits) == bits && pack_find(pack, pack_first(pack), text, skip) != at)
+            return false;
+        *word |= bits;
+        for (uint32_t i = 0; i <= skip && at != PACK_END; i++)
+            at = pack_next(pack, at);
+    }
+    return true;
 }

@@ -62,6 +62,9 @@ bool pack_entry_equals(const struct pack *pack, pack_position at, struct bytes t
  * skip 1 compares only the fields. O(n). */
 pack_position pack_find(const struct pack *pack, pack_position from, struct bytes text,
                         uint32_t skip);
+/* Returns whether the entries differ that pack_find compares from the first one on. O(n) for
+ * hundreds of entries. */
+bool pack_has_distinct_entries(const struct pack *pack, uint32_t skip);
 
 /* Inserts an entry before `at`, or at the end if `at` is PACK_END. The text must not be inside the
  * pack. */

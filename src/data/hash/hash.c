@@ -561,23 +561,17 @@ static void encode_inline(const struct value *value, struct buf *out)
 }
 
 /* Returns true if the fields are distinct and the expiries are valid. */
-static bool is_valid_pack(struct hash *hash)
+static bool is_valid_pack(const struct hash *hash)
 {
-    for (pack_position at = pack_first(hash->pack); at != PACK_END;) {
-        struct hash_item item;
-        pack_position after;
-        if (hash->value.form == FORM_PACK_DUE) {
-            int64_t ignored;
-            pack_position expiry = pack_next(hash->pack, pack_next(hash->pack, at));
-            if (!pack_get_int(hash->pack, expiry, &ignored) || ignored < 0)
-                return false;
-        }
-        read_packed_field(hash, at, &item, &after);
-        if (find_in_pack(hash, item.field) != at)
+    bool has_times = hash->value.form == FORM_PACK_DUE;
+    for (pack_position at = pack_first(hash->pack); has_times && at != PACK_END;
+         at = pack_next(hash->pack, at)) {
+        int64_t expire_ms;
+        at = pack_next(hash->pack, pack_next(hash->pack, at));
+        if (!pack_get_int(hash->pack, at, &expire_ms) || expire_ms < 0)
             return false;
-        at = after;
     }
-    return true;
+    return pack_has_distinct_entries(hash->pack, has_times ? 2 : 1);
 }
 
 static struct value *decode_inline(struct bytes bytes, const struct type_env *env)
@@ -702,7 +696,7 @@ static struct hash *apply_insertion_order(struct hash *hash)
         return hash;
     if (is_packed(hash))
         hash->pack = pack_reorder(hash->pack, entries_per_field(hash), hash->insertion_order);
-    hash->value.flags &= (uint16_t)~FLAG_HAS_ORDER;
+    hash->value.flags &= (uint8_t)~FLAG_HAS_ORDER;
     return mem_realloc(hash, sizeof(*hash));
 }
 

@@ -89,9 +89,12 @@ void cache_add_rows(struct object_cache *cache, struct bytes rows)
     cache->open_size += rows.size;
 }
 
-/* Returns the bytes of a short string, which each K row of its key repeats. */
+/* Returns about the bytes of an inline value, which each K row of its key repeats. */
 static size_t inline_size(const struct object *object)
 {
+    if (object->encoding == ENCODING_VALUE && object_value_size(object) > VALUE_EDITED_INLINE_MAX &&
+        ((const struct value *)object_tail_pointer(object))->object_id == 0)
+        return (size_t)object_value_size(object);
     return object->encoding == ENCODING_SEPARATE ? object_tail_number(object)
                                                  : object_tail_size(object);
 }
@@ -339,7 +342,7 @@ struct object *cache_write_string(struct object_cache *cache, struct keyspace *k
         cache_describe_string_part(cache, keyspace, object, offset, bytes);
     object = cache_prepare_change(cache, keyspace, object);
     /* A short string is logged completely. A longer one fills the chunk with its old end. */
-    if (size <= STRING_INLINE_MAX)
+    if (size <= STRING_EDITED_INLINE_MAX)
         cache->open_size += size;
     else
         cache->open_size += size - old_size < STRING_CHUNK_SIZE && offset <= old_size
@@ -372,6 +375,27 @@ struct object *cache_write_string(struct object_cache *cache, struct keyspace *k
     return object;
 }
 
+/* An expiry that is renewed, as that of a session, would log a large inline value each time. So the
+ * value gets E rows when the entry closes, as after an edit. */
+static struct object *leave_key_row(struct object_cache *cache, struct keyspace *keyspace,
+                                    struct object *object)
+{
+    size_t size = inline_size(object);
+    if (object->type == TYPE_STRING && size > STRING_EDITED_INLINE_MAX && !cache->is_only_copy) {
+        cache->open_size += (size / STRING_CHUNK_SIZE + 1) * CHUNK_ROW_OVERHEAD;
+        return move_string_to_buffer(cache, keyspace, object);
+    }
+    if (object->encoding != ENCODING_VALUE || size <= VALUE_EDITED_INLINE_MAX)
+        return object;
+    struct value *value = object_tail_pointer(object);
+    if (!value->is_edited) {
+        cache->open_size += value_rows_size(value);
+        cache->change_cost += change_cost_of_elements(size, value->count);
+    }
+    value->is_edited = true;
+    return object;
+}
+
 struct object *cache_set_expire(struct object_cache *cache, struct keyspace *keyspace,
                                 struct object *object, int64_t expire_ms)
 {
@@ -379,6 +403,8 @@ struct object *cache_set_expire(struct object_cache *cache, struct keyspace *key
     if (cache_describes(cache, keyspace))
         cache_describe_expiry(cache, keyspace, object, expire_ms);
     object = cache_prepare_change(cache, keyspace, object);
+    if (object->has_expire && expire_ms != 0)
+        object = leave_key_row(cache, keyspace, object);
     cache->change_cost += cost_of_new_expiry(object, expire_ms);
     cache_count_expiry(keyspace, object->has_expire, expire_ms != 0);
     size_t tail = object_tail_size(object);
@@ -445,7 +471,8 @@ void cache_rename_key(struct object_cache *cache, struct keyspace *keyspace, str
                                 (enum object_encoding)from->encoding, tail, object_expire_ms(from));
     /* If only the head of the value was in memory, the same is true under the new name. */
     to_object->state = from->state;
-    cache->open_size += from->encoding == ENCODING_VALUE ? VALUE_INLINE_MAX : inline_size(from);
+    cache->open_size +=
+        (from->encoding == ENCODING_VALUE ? VALUE_EDITED_INLINE_MAX : 0) + inline_size(from);
     from->encoding = ENCODING_NONE; /* the value belongs to the other object now */
     turn_into_tombstone(cache, keyspace, from);
 }

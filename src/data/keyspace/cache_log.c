@@ -66,7 +66,7 @@ static void append_value_rows(struct object_cache *cache, const struct cache_slo
     uint64_t size = object_value_size(slot->object);
     bool needs_index =
         size >= cache->pages->policy.cache_min && cache_needs_index_first(cache, value->type, size);
-    if (value->object_id == 0 && (needs_index || type->inline_size(value) > VALUE_INLINE_MAX)) {
+    if (value->object_id == 0 && (needs_index || !type_fits_key_row(value))) {
         value_set_object_id(value, cache_new_object_id(cache));
         type->emit(value, rows);
     }
@@ -89,7 +89,7 @@ void cache_append_element_rows(struct object_cache *cache, const struct cache_sl
     struct object *object = slot->object;
     if (object->encoding == ENCODING_RAW) {
         struct string_raw *raw = object_tail_pointer(object);
-        if (raw->object_id == 0 && raw->size > STRING_INLINE_MAX)
+        if (raw->object_id == 0 && raw->size > STRING_EDITED_INLINE_MAX)
             string_raw_set_object_id(raw, cache_new_object_id(cache));
         if (raw->object_id != 0 && raw->data != NULL) {
             slot->keyspace->memory -= string_raw_memory(raw);

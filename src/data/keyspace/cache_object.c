@@ -145,7 +145,7 @@ struct string_layout cache_choose_string_layout(size_t key_size, struct bytes va
     int64_t number;
     if (value.size <= STRING_INT_TEXT_MAX && number_parse_i64(value, &number))
         return (struct string_layout){ENCODING_INT, sizeof(number), number};
-    if (value.size > STRING_EMBEDDED_MAX)
+    if (value.size > STRING_INLINE_MAX)
         return (struct string_layout){ENCODING_RAW, sizeof(struct string_raw *), 0};
     if (is_smaller_apart(key_size, value.size, has_expire))
         return (struct string_layout){ENCODING_SEPARATE, sizeof(struct sized_tail), 0};

@@ -49,6 +49,13 @@ void cache_edit_begin(struct object_cache *cache, struct keyspace *keyspace, uin
     cache->pages->edit = edit;
 }
 
+/* Returns whether this is the first edit of a value that is only inline because it had none. */
+static bool leaves_key_row(const struct edit *edit)
+{
+    return edit->rows == NULL && !edit->value->is_edited &&
+           object_value_size(edit->object) > VALUE_EDITED_INLINE_MAX;
+}
+
 /* Returns how many bytes the change adds to the entry. If the value has element rows, the changed
  * rows are already in the entry. Otherwise the result is an upper bound: the value may become too
  * large for its K row, and then all its elements need rows. */
@@ -58,7 +65,7 @@ static size_t estimate_change_size(const struct object_cache *cache, const struc
     if (edit->rows != NULL)
         return cache->open_rows.size - edit->rows_before;
     uint64_t size = value_rows_size(edit->value);
-    uint64_t inline_size = size < VALUE_INLINE_MAX ? size : VALUE_INLINE_MAX;
+    uint64_t inline_size = size < VALUE_EDITED_INLINE_MAX ? size : VALUE_EDITED_INLINE_MAX;
     uint64_t growth = size > edit->rows_size_before ? size - edit->rows_size_before : 0;
     return growth > inline_size ? growth : inline_size;
 }
@@ -69,7 +76,7 @@ static uint64_t cost_of_edit(const struct object_cache *cache, const struct edit
     if (edit->rows != NULL)
         return change_cost_of_rows(cache->open_rows.size - edit->rows_before, edit->row_count);
     uint64_t memory = value_memory(edit->value), count = edit->value->count;
-    if (memory <= VALUE_INLINE_MAX)
+    if (memory <= VALUE_EDITED_INLINE_MAX)
         return 0;
     return change_cost_of_elements(memory > edit->memory_before ? memory - edit->memory_before : 0,
                                    count > edit->count_before ? count - edit->count_before : 0);
@@ -78,8 +85,8 @@ static uint64_t cost_of_edit(const struct object_cache *cache, const struct edit
 static uint64_t cost_of_value(const struct value *value)
 {
     uint64_t memory = value_memory(value);
-    return memory <= VALUE_INLINE_MAX ? change_cost_of_rows(memory, 1)
-                                      : change_cost_of_elements(memory, value->count);
+    return memory <= VALUE_EDITED_INLINE_MAX ? change_cost_of_rows(memory, 1)
+                                             : change_cost_of_elements(memory, value->count);
 }
 
 static struct object *set_value(struct object_cache *cache, struct keyspace *keyspace,
@@ -148,8 +155,10 @@ struct object *cache_edit_end(struct object_cache *cache, struct keyspace *keysp
     if (value->object_id == cache->pages->frozen_id)
         cache_freeze_value(cache, 0);
     object = cache_record_change(cache, keyspace, object, edit->due_before_ms, edit->signals);
-    cache->open_size += estimate_change_size(cache, edit);
-    cache->change_cost += cost_of_edit(cache, edit);
+    cache->open_size +=
+        leaves_key_row(edit) ? value_rows_size(value) : estimate_change_size(cache, edit);
+    cache->change_cost += leaves_key_row(edit) ? cost_of_value(value) : cost_of_edit(cache, edit);
+    value->is_edited = true;
     if (!value_must_be_deleted(value) || has_failed)
         return object;
     cache_delete_key(cache, keyspace, object);

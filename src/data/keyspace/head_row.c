@@ -95,7 +95,7 @@ void head_row_append(struct buf *rows, enum row_op op, uint32_t ksid, const stru
     struct bytes inlined = is_chunked ? bytes_of(NULL, 0) : string_value(object, scratch);
     ASSERT(inlined.size <= STRING_INLINE_MAX);
     /* The chunk rows were appended before, and contain a string of exactly this size. */
-    ASSERT(!is_chunked || (raw->size > STRING_INLINE_MAX && raw->size == raw->logged_size));
+    ASSERT(!is_chunked || (raw->size > STRING_EDITED_INLINE_MAX && raw->size == raw->logged_size));
     size_t size =
         VALUE_FIXED_SIZE + (object->has_expire ? 8U : 0U) + (is_chunked ? 16U : inlined.size);
     uint8_t *at = append_row_with_key(rows, op, ksid, object, size);
@@ -217,7 +217,7 @@ bool head_row_decode(struct bytes value, struct head *head)
         return rest.size <= STRING_INLINE_MAX;
     }
     return read_next_le64(&rest, &head->object_id) && read_next_le64(&rest, &head->size) &&
-           rest.size == 0 && head->object_id != 0 && head->size > STRING_INLINE_MAX &&
+           rest.size == 0 && head->object_id != 0 && head->size > STRING_EDITED_INLINE_MAX &&
            head->size <= STRING_SIZE_MAX;
 }
 

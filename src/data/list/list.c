@@ -200,7 +200,8 @@ static void convert_to_nodes(struct list_value *list, const struct type_env *env
 
 static bool fits_inline(const struct list_value *list, struct bytes element)
 {
-    return INLINE_HEAD + pack_size(list->pack) + pack_entry_size(element) <= VALUE_INLINE_MAX;
+    return INLINE_HEAD + pack_size(list->pack) + pack_entry_size(element) <=
+           VALUE_EDITED_INLINE_MAX;
 }
 
 /* A small list gets element rows if it is to be paged. Only nodes can keep its order numbers. */
@@ -217,7 +218,7 @@ static void convert_list_for_element(struct edit *edit, struct bytes element)
     struct list_value *list = as_list(edit->value);
     convert_list_with_rows(edit);
     if (list->value.form == FORM_PACK &&
-        (element.size > VALUE_INLINE_MAX || !fits_inline(list, element)))
+        (element.size > VALUE_EDITED_INLINE_MAX || !fits_inline(list, element)))
         convert_to_nodes(list, edit->env);
 }
 
@@ -237,7 +238,7 @@ static void update_encoding_name(struct edit *edit)
     if (is_over)
         list->value.flags |= FLAG_QUICKLIST;
     else if (is_small)
-        list->value.flags &= (uint16_t)~FLAG_QUICKLIST;
+        list->value.flags &= (uint8_t)~FLAG_QUICKLIST;
 }
 
 /* ---- changing ---- */
@@ -568,7 +569,9 @@ static void append_element_rows(const struct value *value, struct buf *rows)
 
 static size_t inline_size(const struct value *value)
 {
-    return value->form == FORM_PACK ? INLINE_HEAD + pack_size(as_list(value)->pack) : SIZE_MAX;
+    size_t size =
+        value->form == FORM_PACK ? INLINE_HEAD + pack_size(as_list(value)->pack) : SIZE_MAX;
+    return size <= VALUE_EDITED_INLINE_MAX ? size : SIZE_MAX;
 }
 
 static void encode_inline(const struct value *value, struct buf *out)
@@ -580,7 +583,7 @@ static void encode_inline(const struct value *value, struct buf *out)
 
 static struct value *decode_inline(struct bytes bytes, const struct type_env *env)
 {
-    if (bytes.size < INLINE_HEAD)
+    if (bytes.size < INLINE_HEAD || bytes.size > VALUE_EDITED_INLINE_MAX)
         return NULL;
     uint16_t count = get_le16(bytes.data);
     struct bytes rest = bytes_of(bytes.data + INLINE_HEAD, bytes.size - INLINE_HEAD);

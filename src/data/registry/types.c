@@ -139,3 +139,12 @@ struct value *value_decode(uint8_t object_type, uint64_t object_id, struct bytes
         return decode_head(type, object_id, bytes);
     return bytes.size > VALUE_INLINE_MAX ? NULL : type->decode_inline(bytes, env);
 }
+
+/* The first edit writes a row for each element, so a short command must not meet many of them. */
+bool type_fits_key_row(const struct value *value)
+{
+    enum { COUNT_MAX = 128 };
+    bool may_be_large = !value->is_edited && value->count <= COUNT_MAX;
+    return type_of(value->type)->inline_size(value) <=
+           (may_be_large ? VALUE_INLINE_MAX : VALUE_EDITED_INLINE_MAX);
+}

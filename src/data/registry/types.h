@@ -47,3 +47,6 @@ bool value_has_expired_elements(const struct value *value, int64_t now_ms);
 /* Returns whether values of this type cannot be loaded completely, so that they need a page index.
  * Such a type has no begin_load. */
 bool type_is_always_paged(uint8_t object_type);
+
+/* Returns whether a value without element rows is stored inline (data/value/value.h). */
+bool type_fits_key_row(const struct value *value);

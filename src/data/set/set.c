@@ -460,16 +460,6 @@ static struct value *decode_integers(struct bytes bytes)
     return &set->value;
 }
 
-static bool has_distinct_entries(const struct pack *pack)
-{
-    char scratch[SET_SCRATCH];
-    for (pack_position at = pack_first(pack); at != PACK_END; at = pack_next(pack, at)) {
-        if (pack_find(pack, pack_first(pack), pack_get(pack, at, scratch), 0) != at)
-            return false;
-    }
-    return true;
-}
-
 static struct value *decode_inline(struct bytes bytes, const struct type_env *env)
 {
     (void)env;
@@ -480,7 +470,7 @@ static struct value *decode_inline(struct bytes bytes, const struct type_env *en
     uint16_t count = get_le16(bytes.data + 1);
     struct pack *pack =
         count == 0 ? NULL : pack_from_bytes(skip_bytes(bytes, INLINE_PACK_HEAD), count);
-    if (pack == NULL || !has_distinct_entries(pack)) {
+    if (pack == NULL || !pack_has_distinct_entries(pack, 0)) {
         pack_free(pack);
         return NULL;
     }
@@ -576,7 +566,7 @@ static bool finish_load(struct value **value, const struct type_env *env)
         return true;
     if (set->value.form == FORM_PACK)
         set->pack = pack_reorder(set->pack, 1, set->insertion_order);
-    set->value.flags &= (uint16_t)~FLAG_HAS_ORDER;
+    set->value.flags &= (uint8_t)~FLAG_HAS_ORDER;
     set = mem_realloc(set, sizeof(*set));
     *value = &set->value;
     return true;
@@ -634,7 +624,7 @@ static void check_invariants(const struct value *value)
     for (uint32_t i = 1; value->form == FORM_INTS && i < value->count; i++)
         ASSERT(intset_at(set->ints, i - 1) < intset_at(set->ints, i));
     if (value->form == FORM_PACK)
-        ASSERT(has_distinct_entries(set->pack));
+        ASSERT(pack_has_distinct_entries(set->pack, 0));
     if (value->form == FORM_TABLE)
         elements_check(set->elements);
 }

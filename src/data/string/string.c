@@ -289,7 +289,7 @@ uint64_t string_raw_count_unchanged_chunks(const struct string_raw *raw, size_t 
 {
     uint64_t count = 0;
     size_t end = offset + size;
-    if (raw->size <= STRING_INLINE_MAX && end <= STRING_INLINE_MAX)
+    if (raw->size <= STRING_EDITED_INLINE_MAX && end <= STRING_EDITED_INLINE_MAX)
         return 0;
     for (size_t at = offset; at < end; at += STRING_CHUNK_SIZE - at % STRING_CHUNK_SIZE)
         count += !is_changed(raw, (uint32_t)(at / STRING_CHUNK_SIZE));

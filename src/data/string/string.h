@@ -23,11 +23,14 @@ struct pager;
 
 enum {
     STRING_SIZE_MAX = 512 * 1024 * 1024,
-    STRING_INLINE_MAX = 2048,
+    STRING_INLINE_MAX = 8192,
+    /* A longer string gets chunks when a part of it changes. Its K row would repeat all. */
+    STRING_EDITED_INLINE_MAX = 2048,
     STRING_CHUNK_SIZE = 4096,
-    STRING_EMBEDDED_MAX = 1024, /* longer values get a separate buffer */
-    STRING_INT_TEXT_MAX = 20,   /* maximum length of an int64 as text */
-    STRING_SWEEP_CHUNKS = 64,   /* values with more chunks are deleted by a sweep, not row by row */
+    /* A longer string gets a growing buffer when a part of it changes. */
+    STRING_EMBEDDED_MAX = 1024,
+    STRING_INT_TEXT_MAX = 20, /* maximum length of an int64 as text */
+    STRING_SWEEP_CHUNKS = 64, /* values with more chunks are deleted by a sweep, not row by row */
 };
 
 /* The separate buffer of a long value. */

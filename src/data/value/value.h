@@ -3,10 +3,11 @@
  * the functions for a value of any type.
  *
  * On disk (fsm/store/FORMAT.md), a small value is stored inline: its K row contains all elements,
- * in at most VALUE_INLINE_MAX bytes. A larger value gets an object id. Its K row contains only a
- * head, and each element is an E row of its own, so that changing one element writes one row. The
- * value keeps this form until it is deleted. The form on disk is independent of the form in memory.
- * While only the K row of a large value is loaded, its form in memory is VALUE_FORM_HEAD.
+ * in at most VALUE_INLINE_MAX bytes, or fewer after an edit. A larger value gets an object id. Its
+ * K row contains only a head, and each element is an E row of its own, so that changing one element
+ * writes one row. The value keeps this form until it is deleted. The form on disk is independent of
+ * the form in memory. While only the K row of a large value is loaded, its form in memory is
+ * VALUE_FORM_HEAD.
  *
  * All changes are made with an edit (struct edit), which data/keyspace/cache.h or
  * commands/core/call.h begins and ends. The functions of a type that change a value take the edit.
@@ -27,7 +28,10 @@ struct object;
 struct paged_type;
 
 enum {
-    VALUE_INLINE_MAX = 512,
+    VALUE_INLINE_MAX = 8192,
+    /* The limit once an element has changed, because each change would repeat the whole K row. Many
+       values are written once, and never need element rows. */
+    VALUE_EDITED_INLINE_MAX = 512,
     VALUE_ROW_OVERHEAD = 40, /* approximate size of an element row without name and value */
     VALUE_NAME_SHORT_MAX = 1024,
     VALUE_FORM_HEAD = 0,    /* for struct value.form: only the K row is loaded */
@@ -41,7 +45,8 @@ struct value {
     uint32_t count;     /* number of elements; valid in every form */
     uint8_t type;       /* enum object_type */
     uint8_t form;       /* form in memory: VALUE_FORM_…, or a constant of the type */
-    uint16_t flags;     /* each type defines its own flags */
+    uint8_t flags;      /* each type defines its own flags */
+    bool is_edited;     /* Elements have changed since the value was created or loaded. */
 };
 
 static inline bool value_is_paged(const struct value *value)
@@ -182,8 +187,8 @@ struct type {
     /* Returns NULL if the bytes were not made by encode_inline (L11). */
     struct value *(*decode_inline)(struct bytes bytes, const struct type_env *env);
 
-    /* A type whose values always fit into VALUE_INLINE_MAX bytes has no element rows. All its
-     * functions from here to `expire` may be NULL. */
+    /* A type whose values always fit into VALUE_EDITED_INLINE_MAX bytes has no element rows. All
+     * its functions from here to `expire` may be NULL. */
 
     /* The K row of a value with element rows contains the object id, the count, and a last part
      * that the type defines. encode_head appends this last part, and decode_head reads it. Both are

@@ -614,8 +614,6 @@ static bool is_valid_pack(const struct zset *zset)
         if (!read_packed_score(zset->pack, pack_next(zset->pack, at), &score))
             return false;
         read_packed_member(zset, at, &item);
-        if (find_packed_member(zset, item.member) != at)
-            return false;
         struct zset_bound bound = {
             .score = item.score, .which = ZSET_AT_MEMBER, .member = item.member};
         if (!is_first && !is_before_bound(&last, &bound))
@@ -625,7 +623,7 @@ static bool is_valid_pack(const struct zset *zset)
             last.member.data = (const uint8_t *)last.scratch;
         is_first = false;
     }
-    return true;
+    return pack_has_distinct_entries(zset->pack, 1);
 }
 
 static struct value *decode_inline(struct bytes bytes, const struct type_env *env)

@@ -145,7 +145,7 @@ static bool fits_into_key_row(const struct bulk_loader_piece *piece)
         return false;
     if (piece->value == NULL)
         return piece->text.size <= STRING_INLINE_MAX;
-    return type_of(piece->value->type)->inline_size(piece->value) <= VALUE_INLINE_MAX;
+    return type_fits_key_row(piece->value);
 }
 
 bool bulk_loader_add_piece(struct bulk_loader *loader, const struct bulk_loader_piece *piece)

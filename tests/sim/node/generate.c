@@ -40,8 +40,12 @@ static void arg_key(struct op *op, int key)
 /* Draws a value size close to one of the thresholds of the string type. */
 static size_t draw_size(struct owner *owner)
 {
-    static const size_t edges[] = {
-        1, 44, STRING_EMBEDDED_MAX, STRING_INLINE_MAX, STRING_CHUNK_SIZE, 2 * STRING_CHUNK_SIZE};
+    static const size_t edges[] = {1,
+                                   44,
+                                   STRING_EMBEDDED_MAX,
+                                   STRING_EDITED_INLINE_MAX,
+                                   STRING_CHUNK_SIZE,
+                                   2 * STRING_CHUNK_SIZE};
     if (chance(owner, owner->options.large))
         return STRING_SWEEP_CHUNKS * STRING_CHUNK_SIZE - 1 + below(owner, 3) +
                below(owner, 2) * 5 * STRING_CHUNK_SIZE;

@@ -107,8 +107,8 @@ static void numbers_that_no_leader_writes_are_refused(void **state)
     assert_true(decodes(TYPE_STRING, FLAG_EXPIRE, INT64_MAX, 0, 0));
     assert_false(decodes(TYPE_STRING, FLAG_EXPIRE, (uint64_t)INT64_MAX + 1, 0, 0));
     assert_false(decodes(TYPE_STRING, FLAG_OBJECT, 0, 0, 5000));
-    assert_false(decodes(TYPE_STRING, FLAG_OBJECT, 0, 1, STRING_INLINE_MAX));
-    assert_true(decodes(TYPE_STRING, FLAG_OBJECT, 0, 1, STRING_INLINE_MAX + 1));
+    assert_false(decodes(TYPE_STRING, FLAG_OBJECT, 0, 1, STRING_EDITED_INLINE_MAX));
+    assert_true(decodes(TYPE_STRING, FLAG_OBJECT, 0, 1, STRING_EDITED_INLINE_MAX + 1));
     assert_true(decodes(TYPE_STRING, FLAG_OBJECT, 0, 1, STRING_SIZE_MAX));
     assert_false(decodes(TYPE_STRING, FLAG_OBJECT, 0, 1, STRING_SIZE_MAX + 1));
     assert_false(decodes(TYPE_STRING, FLAG_OBJECT, 0, 1, UINT64_MAX));
