@@ -14,10 +14,11 @@ WAITS = [("without WAIT", 0), ("WAIT 1", 1)]
 
 
 class MasterWithReplicas(Nodes):
-    def __init__(self, name, fsync):
+    def __init__(self, name, fsync, replicas=REPLICAS, **directives):
+        directives.update(repl_diskless_sync_delay=0)
         with contextlib.ExitStack() as stack:
-            self.servers = [stack.enter_context(server(name, fsync, repl_diskless_sync_delay=0))
-                            for _ in range(1 + REPLICAS)]
+            self.servers = [stack.enter_context(server(name, fsync, **directives))
+                            for _ in range(1 + replicas)]
             for replica in self.servers[1:]:
                 with replica.client() as client:
                     client("REPLICAOF", "127.0.0.1", self.servers[0].port)
@@ -27,6 +28,9 @@ class MasterWithReplicas(Nodes):
     def processes(self):
         return [one.process for one in self.servers]
 
+    def leader(self):
+        return self.servers[0]
+
     def words(self):
         return ["resp", "--ports", str(self.servers[0].port)]
 
@@ -34,7 +38,7 @@ class MasterWithReplicas(Nodes):
         """Returns True if all replicas have received all writes."""
         with self.servers[0].client() as client:
             client("SET", "ready", "yes")
-            return client("WAIT", REPLICAS, 100) == REPLICAS
+            return client("WAIT", len(self.servers) - 1, 100) == len(self.servers) - 1
 
 
 def replicated_row(what, targets, clients, wait):
