@@ -26,6 +26,8 @@ static const struct metric counter_rows[] = {
     {"keyspace_misses", METRIC_COUNTER, UNIT_KEYS, AT(keyspace_misses),
      "Keys that commands have read and not found."},
     {"keys_changed", METRIC_COUNTER, UNIT_KEYS, AT(changes), "Changes of keys."},
+    {"follower_reads", METRIC_COUNTER, UNIT_COUNT, AT(follower_reads),
+     "Reads without READONLY that this node has answered as a follower."},
     {"cold_loads", METRIC_COUNTER, UNIT_KEYS, AT(loads), "Keys loaded from LevelDB into memory."},
     {"cold_load_errors", METRIC_COUNTER, UNIT_KEYS, AT(load_errors),
      "Keys that could not be loaded from LevelDB."},

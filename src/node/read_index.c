@@ -14,7 +14,7 @@ struct read_index {
     struct shard_set cut_off; /* the shards to whose leader this node has no contact */
 };
 
-/* A request that waits for a heartbeat round. */
+/* A request that waits for a heartbeat round, or until the turn has its log time. */
 struct read_index_request {
     struct rpc_message request; /* without its payload */
     uint32_t shard;
@@ -29,6 +29,7 @@ static void send_answer(struct read_index *reads, const struct read_index_reques
     put_u32(&answer, pending->shard);
     put_u64(&answer, pending->number);
     put_u64(&answer, commit);
+    put_u64(&answer, commit == 0 ? 0 : freshness_log_time_us(reads->options.exec, pending->shard));
     rpc_answer(reads->options.rpc, &pending->request, buf_bytes(&answer));
     buf_free(&answer);
 }
@@ -47,15 +48,11 @@ static void handle_request(struct read_index *reads, const struct rpc_message *r
     struct shard *shard = replicas_get(reads->options.replicas, pending.shard);
     struct raft_read read =
         shard_confirm_read(shard, reads->options.now->boot_us, reads->options.config->read_lease);
-    if (read.verdict == RAFT_READ_NOW) {
-        send_answer(reads, &pending, shard_commit_index(shard));
-        /* Otherwise the replica could apply the entries only after the next heartbeat. */
-        shard_announce_new_commit(shard, reads->options.now->boot_us);
-    } else if (read.verdict == RAFT_READ_NOT_LEADER ||
-               reads->requests.size >= REQUESTS_MAX * sizeof(pending)) {
+    if (read.verdict == RAFT_READ_NOT_LEADER ||
+        reads->requests.size >= REQUESTS_MAX * sizeof(pending)) {
         send_answer(reads, &pending, 0);
     } else {
-        pending.heartbeat_round = read.round;
+        pending.heartbeat_round = read.verdict == RAFT_READ_NOW ? 0 : read.round;
         pending.lead_term = shard_lead_term(shard);
         buf_append(&reads->requests, bytes_of(&pending, sizeof(pending)));
     }
@@ -69,6 +66,9 @@ static bool try_to_answer(struct read_index *reads, const struct read_index_requ
     if (!is_lost && shard_confirmed_read_round(shard) < pending->heartbeat_round)
         return false;
     send_answer(reads, pending, is_lost ? 0 : shard_commit_index(shard));
+    /* Otherwise the replica could apply the entries only after the next heartbeat. */
+    if (!is_lost)
+        shard_announce_new_commit(shard, reads->options.now->boot_us);
     return true;
 }
 
@@ -136,9 +136,10 @@ static void receive_answer(void *ctx, const struct rpc_message *answer)
     struct read_index *reads = ctx;
     struct fields fields = fields_of(answer->payload);
     uint32_t shard = read_u32(&fields);
-    uint64_t round = read_u64(&fields), commit = read_u64(&fields);
-    if (fields_are_complete(&fields) && shard < reads->options.replicas->shard_count && commit > 0)
-        freshness_end_round(reads->options.exec, shard, round, commit);
+    uint64_t round = read_u64(&fields), commit = read_u64(&fields), time_us = read_u64(&fields);
+    if (fields_are_complete(&fields) && shard < reads->options.replicas->shard_count &&
+        commit > 0 && time_us <= INT64_MAX)
+        freshness_end_round(reads->options.exec, shard, round, commit, time_us);
 }
 
 struct read_index *read_index_new(const struct read_index_options *options)

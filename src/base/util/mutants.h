@@ -273,6 +273,8 @@
     X(copies_leave_partial_transactions_unnoticed)                                                 \
     /* L13: A replica that lags counts as having lost its part of a transaction. */                \
     X(txn_lag_counts_as_loss)                                                                      \
+    /* L9: A follower answers a read without READONLY before a new ReadIndex round. */             \
+    X(follower_reads_do_not_wait)                                                                  \
     /* L4: A snapshot with a later term and time counts as having all writes of the follower. */   \
     X(copies_accept_any_later_snapshot)                                                            \
     /* L4: A replica that has diverged continues to serve reads. */                                \

@@ -119,6 +119,12 @@ static bool lacks_invalidations(const struct exec_shard *es, const struct reques
            request->has_cache;
 }
 
+static bool is_round_late(const struct exec_shard *es, uint64_t wait_us)
+{
+    uint64_t pending_us = freshness_of(es)->pending_us;
+    return fresh_as_of_us(es) < pending_us && es->exec->now.boot_us - pending_us >= wait_us;
+}
+
 enum freshness_verdict freshness_check(struct exec_shard *es, struct request *request)
 {
     ASSERT(!exec_leads(es));
@@ -138,9 +144,22 @@ enum freshness_verdict freshness_check(struct exec_shard *es, struct request *re
     freshness->wanted_us = later_of(freshness->wanted_us, wanted_us);
     if (is_enough)
         return FRESHNESS_ENOUGH;
-    bool is_late =
-        fresh_us < freshness->pending_us && now_us - freshness->pending_us >= ROUND_LATE_US;
-    return is_late ? FRESHNESS_LATE : FRESHNESS_AWAITED;
+    return is_round_late(es, ROUND_LATE_US) ? FRESHNESS_LATE : FRESHNESS_AWAITED;
+}
+
+/* An earlier request of the pipeline may have been executed by a leader. */
+enum freshness_verdict freshness_check_newest(struct exec_shard *es, const struct request *request,
+                                              uint64_t wait_us)
+{
+    struct freshness *freshness = freshness_of(es);
+    uint64_t wanted_us = later_of(request->leader_reply_us, es->leadership.lost_at_us);
+    if (!NODE_MUTANT(follower_reads_do_not_wait))
+        wanted_us = later_of(wanted_us, request->wait.replica_since_us);
+    exec_activate(es);
+    if (fresh_as_of_us(es) >= wanted_us)
+        return FRESHNESS_ENOUGH;
+    freshness->wanted_us = later_of(freshness->wanted_us, wanted_us);
+    return is_round_late(es, wait_us) ? FRESHNESS_LATE : FRESHNESS_AWAITED;
 }
 
 /* ---- ReadIndex rounds ---- */
@@ -181,7 +200,13 @@ void freshness_restart_rounds(struct exec *exec, uint32_t shard)
     freshness_of(&exec->shards[shard])->leader = 0;
 }
 
-void freshness_end_round(struct exec *exec, uint32_t shard, uint64_t round_us, uint64_t commit)
+uint64_t freshness_log_time_us(struct exec *exec, uint32_t shard)
+{
+    return exec_read_time_us(&exec->shards[shard]);
+}
+
+void freshness_end_round(struct exec *exec, uint32_t shard, uint64_t round_us, uint64_t commit,
+                         uint64_t time_us)
 {
     ASSERT(shard < exec->shard_count);
     struct exec_shard *es = &exec->shards[shard];
@@ -196,5 +221,6 @@ void freshness_end_round(struct exec *exec, uint32_t shard, uint64_t round_us, u
         freshness->applied = freshness->awaited;
         freshness->awaited = freshness->newest;
     }
+    freshness->leader_time_us = time_us;
     freshness->newest = (struct commit_report){.round_us = round_us, .commit = commit};
 }

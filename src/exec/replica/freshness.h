@@ -34,10 +34,12 @@ struct freshness {
     /* `applied` is a report whose entries are applied. `awaited` is kept until its entries are
      * applied, so a replica that always lags behind `newest` still makes progress. */
     struct commit_report applied, awaited, newest;
-    uint64_t leader;     /* the node that has received the last question */
-    uint64_t begun_us;   /* the last round */
-    uint64_t wanted_us;  /* Reads need a round that begins at this time or later. */
-    uint64_t pending_us; /* an early round that was not complete when the last one began */
+    uint64_t leader;         /* the node that has received the last question */
+    uint64_t begun_us;       /* the last round */
+    uint64_t wanted_us;      /* Reads need a round that begins at this time or later. */
+    uint64_t pending_us;     /* an early round that was not complete when the last one began */
+    uint64_t leader_time_us; /* the log time of `newest` */
+    uint64_t read_us, frequent_until_us; /* for exec/request/follower_reads.c */
     struct txn_positions transactions;
     uint64_t snapshot_us; /* when this node received the last snapshot of any shard */
     /* Committed entries are not applied yet, because a suspended task reads the replica. */
@@ -66,3 +68,7 @@ void freshness_note_snapshot(struct exec *exec);
 
 /* Checks the replica for a request, and requests a ReadIndex round if one is needed now or soon. */
 enum freshness_verdict freshness_check(struct exec_shard *es, struct request *request);
+/* The same for a request that needs all entries up to wait.replica_since_us, whatever the
+ * directives are. It is late if a round has taken wait_us. */
+enum freshness_verdict freshness_check_newest(struct exec_shard *es, const struct request *request,
+                                              uint64_t wait_us);

@@ -13,7 +13,10 @@ struct exec;
  * sends the time to the node `leader`, and passes the answer to freshness_end_round. A lost round
  * is repeated. */
 uint64_t freshness_begin_round(struct exec *exec, uint32_t shard, uint64_t leader);
-void freshness_end_round(struct exec *exec, uint32_t shard, uint64_t round_us, uint64_t commit);
+void freshness_end_round(struct exec *exec, uint32_t shard, uint64_t round_us, uint64_t commit,
+                         uint64_t time_us);
+/* At the leader: returns time_us for its answer. */
+uint64_t freshness_log_time_us(struct exec *exec, uint32_t shard);
 /* Makes the next round begin at once, because the leader can be reached again. */
 void freshness_restart_rounds(struct exec *exec, uint32_t shard);
 

@@ -14,6 +14,7 @@
 #include "exec/state/state.h"
 #include "exec/task/task.h"
 #include "router/slots/router.h"
+#include "exec/request/follower_reads.h"
 
 /* ---- creating a struct admission ---- */
 
@@ -319,6 +320,17 @@ static struct admission admit_replica_read(struct exec_shard *es, struct request
     return admit_to_run(es);
 }
 
+static struct admission admit_follower_read(struct exec_shard *es, struct request *request)
+{
+    enum freshness_verdict verdict =
+        prepare_needs_fiber(request) ? FRESHNESS_LATE : follower_reads_check(es, request);
+    request->wait.reads_replica = verdict != FRESHNESS_LATE;
+    if (verdict == FRESHNESS_LATE)
+        return redirect_to_leader(es, request);
+    es->exec->counters.follower_reads += verdict == FRESHNESS_ENOUGH;
+    return verdict == FRESHNESS_ENOUGH ? admit_to_run(es) : admit_to_queue(es);
+}
+
 /* A request that only reports its timeout uses no key. But ONCE stores this reply, and a shard must
  * have no changes in memory while a whole participant is prepared or finished
  * (exec/participant/README.md). */
@@ -363,6 +375,8 @@ static struct admission admit_for_one_shard(struct exec_shard *es, struct reques
 {
     struct admission admission;
     ASSERT(request->queue != NULL || (request->command->runs & RUN_ALL_SHARDS) == 0);
+    if (!exec_leads(es) && request->read_run.count > 0)
+        return admit_follower_read(es, request);
     if (!exec_leads(es))
         return may_read_replica(es, request) ? admit_replica_read(es, request)
                                              : redirect_to_leader(es, request);

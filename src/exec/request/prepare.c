@@ -8,6 +8,7 @@
 #include "exec/state/events.h"
 #include "exec/state/open_entry.h"
 #include "exec/state/state.h"
+#include "exec/request/follower_reads.h"
 
 /* Of each queued command, this many keys are loaded before the task. Further keys are loaded when
  * the command runs. */
@@ -15,7 +16,10 @@ enum { KEYS_PRELOADED_MAX = 32 };
 
 void prepare_call_in_shard(struct exec_shard *es, struct call *c, struct request *request)
 {
-    prepare_call_without_shard(es->exec, c, request, exec_read_time_us(es));
+    bool is_follower_read = request->wait.reads_replica && request->read_run.count > 0;
+    prepare_call_without_shard(es->exec, c, request,
+                               is_follower_read ? follower_reads_time_us(es)
+                                                : exec_read_time_us(es));
     call_use_shard(c, es->cache);
     /* The command may have caused events before it blocked. Its timeout must not overtake them. */
     if (request->wait.block.is_timed_out)

@@ -41,6 +41,7 @@ uint64_t counters_shard_data_size(const struct exec *exec, uint32_t shard);
 
 /* Each part of exec increments its counters. */
 struct exec_counters {
+    uint64_t follower_reads;
     uint64_t keyspace_hits, keyspace_misses, expired_keys;
     uint64_t expired_subkeys;               /* fields of hashes */
     uint64_t of_commands[COMMAND_COUNTERS]; /* see call_count */

@@ -246,6 +246,12 @@ struct request {
     /* When the client last received a reply of another node, in microseconds since boot; 0: never.
      * A replica may answer only if it has everything that was committed before. */
     uint64_t leader_reply_us;
+    /* This request and those after it that may be follower reads of one shard
+     * (exec/request/follower_reads.h). All had arrived at since_us, so they need only one round. */
+    struct read_run {
+        uint32_t count;
+        uint64_t since_us;
+    } read_run;
     struct exec_hashed_key hashed; /* the result of prefetch_table for a key in argv */
     /* ONCE: the token, an argument of the client (exec/request/once.h). command and argv are those
      * of the inner command. NULL: the request has no token. */

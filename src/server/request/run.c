@@ -26,6 +26,7 @@
 #include "server/request/redirect.h"
 #include "server/request/refusal.h"
 #include "server/request/requests.h"
+#include "server/request/read_run.h"
 
 static void execute_without_shard(struct session *session, const struct command *command)
 {
@@ -177,6 +178,11 @@ static void pass_to_exec(struct session *session, const struct command *command)
     request->accepts_stale =
         session_has_option(session, SESSION_READONLY) && may_read_replicas(session);
     request->can_be_forwarded = session_is_forwarded(session);
+    if (request->can_be_forwarded && (command->flags & CMD_READONLY) != 0 &&
+        may_read_replicas(session))
+        read_run_find(session);
+    else
+        request->read_run.count = 0;
     request->has_cache = session->tracking != NULL;
     request->reply = session_begin_reply(session);
     session_wait_for(session, &exec_wait);
@@ -316,6 +322,7 @@ void session_set_request(struct session *session, const struct bytes *argv, int 
     request->token = NULL;
     request->command = NULL;
     request->hashed = parsed->hashed;
+    request->read_run.count -= request->read_run.count > 0;
     pipeline_of(session)->parsed = parsed;
     session_begin_request(session);
 }

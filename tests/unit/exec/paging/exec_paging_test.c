@@ -418,7 +418,7 @@ static void a_replica_reads_pages_and_hides_expired_fields(void **state)
     f->box.now.wall_us += SECOND_US;
     f->b.is_readonly = true;
     f->box.exec->shards[0].leadership.lost_at_us = 0;
-    freshness_end_round(f->box.exec, 0, f->box.now.boot_us, 0);
+    freshness_end_round(f->box.exec, 0, f->box.now.boot_us, 0, 0);
     assert_string_equal(call(f, &f->b, "HEXISTS h 30"), ":0\r\n");
     assert_string_equal(call(f, &f->b, "HEXISTS h 31"), ":1\r\n");
     assert_string_equal(call(f, &f->b, "HLEN h"), ":59\r\n");

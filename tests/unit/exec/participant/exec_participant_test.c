@@ -2,6 +2,7 @@
  * (exec/participant/README.md). */
 #include "exec/background/background.h"
 #include "exec/replica/freshness_rounds.h"
+#include "exec/request/follower_reads.h"
 #include "participant_box.h"
 
 #include "base/codec/row_key.h"
@@ -545,11 +546,34 @@ static void a_replica_does_not_read_a_key_of_a_prepared_participant(void **state
     p->f->b.is_readonly = true;
     send(p->f, &p->f->b, "GET {a}other");
     uint64_t round_us = freshness_begin_round(p->f->box.exec, OTHER, PUPPET_RIVAL);
-    freshness_end_round(p->f->box.exec, OTHER, round_us,
-                        shard_applied_index(shard_of(p->f, OTHER)));
+    freshness_end_round(p->f->box.exec, OTHER, round_us, shard_applied_index(shard_of(p->f, OTHER)),
+                        0);
     assert_string_equal(await_reply(p, &p->f->b), "$-1\r\n");
     send(p->f, &p->f->b, "GET {a}k");
     assert_int_equal(p->f->b.request.result.redirect.reason, EXEC_REDIRECT_LEADER);
+}
+
+static void a_follower_read_goes_to_the_leader_if_a_prepared_participant_has_its_key(void **state)
+{
+    struct participant_box *p = *state;
+    struct exec_shard *es = &p->f->box.exec->shards[OTHER];
+    struct attempt *attempt = begin_attempt(p, 0);
+    (void)step(p, attempt, OTHER, "SET {a}locked 1");
+    assert_int_equal(prepare(p, attempt), TXN_OK);
+    lose(p->f, OTHER);
+    leader_set_address(es->exec, OTHER, "host:7003");
+    rival_commits(p->f, OTHER);
+    box_turns(&p->f->box, 3);
+    struct bytes argv[] = {BYTES_LITERAL("GET"), BYTES_LITERAL("{a}free")};
+    (void)call(p->f, &p->f->b, "GET {b}k");
+    struct request read = {.command = p->f->b.request.command,
+                           .argv = argv,
+                           .argc = 2,
+                           .read_run = {2, es->exec->now.boot_us}};
+    assert_int_equal(follower_reads_check(es, &read), FRESHNESS_AWAITED);
+    argv[1] = BYTES_LITERAL("{a}locked");
+    read.wait.replica_since_us = 0;
+    assert_int_equal(follower_reads_check(es, &read), FRESHNESS_LATE);
 }
 
 /* ---- limits ---- */
@@ -737,6 +761,7 @@ int main(void)
         TEST(dependencies_on_earlier_terms_are_deleted),
         TEST(a_restart_finishes_a_decided_transaction_and_aborts_another),
         TEST(a_replica_does_not_read_a_key_of_a_prepared_participant),
+        TEST(a_follower_read_goes_to_the_leader_if_a_prepared_participant_has_its_key),
         TEST(a_full_disk_refuses_a_step_but_neither_a_delete_nor_a_finish),
         TEST(maxmemory_refuses_a_step_that_adds_data),
         TEST(the_steps_of_a_participant_share_entry_max),

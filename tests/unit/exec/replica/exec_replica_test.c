@@ -424,7 +424,7 @@ static uint64_t begin_round(struct pair *p)
 
 static void end_round(struct pair *p, uint64_t round_us)
 {
-    freshness_end_round(p->replica.exec, 0, round_us, shard_commit_index(p->leader.shards[0]));
+    freshness_end_round(p->replica.exec, 0, round_us, shard_commit_index(p->leader.shards[0]), 0);
 }
 
 static void assert_read_waits(struct pair *p)
