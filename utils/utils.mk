@@ -26,6 +26,22 @@ format: ## lay the sources out with clang-format
 reference: $(BUILD)/quoin-server ## generate conf/guide/commands.md from the command table and the differences
 	@QUOIN_SERVER=$< utils/command-reference >$(BUILD)/commands.md && mv $(BUILD)/commands.md conf/guide/commands.md
 
+# --- The server of the package: optimised at link time, with a profile -------------------------
+
+# Both builds use the same folder, because gcc looks for the profile beside the object. Without partial training, it would
+# optimise for size all code that the training has not run.
+RELEASE     ?= $(BUILD)/release/quoin-server
+in_release   = MAKEFLAGS= $(MAKE) -j$(CPUS) --no-print-directory BUILD=$(BUILD)/release AR=gcc-ar OPT="$(OPT) $1" $(BUILD)/release/quoin-server
+PROFILE_USE := -flto=auto -fprofile-use -fprofile-partial-training -fprofile-correction -Wno-missing-profile
+
+.PHONY: release
+release: ## build/release/quoin-server, which is faster; needs gcc, and takes about three builds
+	@deps/install --dry-run release
+	@rm -rf $(BUILD)/release
+	@$(call in_release,-fprofile-generate)
+	$(call show,TRAIN $(RELEASE))QUOIN_SERVER=$(RELEASE) utils/package/train
+	@$(call in_release,$(PROFILE_USE))
+
 # --- Installing (conf/guide/installing.md) -----------------------------------------------------
 
 PREFIX     ?= /usr/local
@@ -43,9 +59,9 @@ install: all ## install programs, manuals and the service in PREFIX=/usr/local a
 uninstall: ## remove them again, but keep the configuration and the data
 	$(call show,UNINSTALL $(DESTDIR)$(PREFIX))$(INSTALL) --remove
 
-deb: all ## pack the same files as a Debian package in build/
+deb: all release ## pack the same files, with the server of `make release`, as a Debian package in build/
 	@deps/install --dry-run deb
-	$(call show,DEB $(DEB))$(PROGRAMS) COMPILED_IN="$(COMPILED_IN)" utils/package/deb "$(DEB)"
+	$(call show,DEB $(DEB))$(PROGRAMS) SERVER=$(RELEASE) COMPILED_IN="$(COMPILED_IN)" utils/package/deb "$(DEB)"
 
 lintian: deb ## check this package with lintian
 	@deps/install lintian

@@ -164,6 +164,16 @@ static void report_entry(const struct exec_shard *es, uint64_t index, struct byt
     events_report_changes(es, index, rows);
 }
 
+static void apply_own_entry(struct exec_shard *es, const struct entry *entry, struct bytes rows)
+{
+    const struct exec *exec = es->exec;
+    cache_drop_applied_strings(es->cache,
+                               exec->limits.has_rows_in_memory && exec->loader->is_memory_full &&
+                                   entry->index % LOADER_KEPT_SHARE != 0 && !tasks_use_objects(es));
+    cache_handle_own_applied_entry(es->cache, entry->index, rows);
+    cache_drop_applied_strings(es->cache, false);
+}
+
 /* Applies a committed entry. If this node executed the entry, its changes are already in memory.
  * The changes of another leader replace the objects in memory. */
 static void apply_entry(struct exec_shard *es, const struct entry *entry)
@@ -182,7 +192,7 @@ static void apply_entry(struct exec_shard *es, const struct entry *entry)
     if (es->locks.is_used && participants_finish_whole_shard(es, entry->index))
         apply_whole_participant(es, entry, rows);
     else if (!has_rows || is_own || NODE_MUTANT(followers_keep_objects))
-        cache_handle_own_applied_entry(es->cache, entry->index, rows);
+        apply_own_entry(es, entry, rows);
     else
         apply_entry_of_other_leader(es, entry, rows);
     bool has_transactions =

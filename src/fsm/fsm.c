@@ -85,6 +85,8 @@ static bool flush_is_due(const struct fsm *fsm, const struct fsm_flush_policy *p
         return false;
     if (policy->rows_max != 0 && store_buffered_rows(fsm->store) >= policy->rows_max)
         return true;
+    if (policy->growth_max != 0 && store_buffered_growth(fsm->store) >= policy->growth_max)
+        return true;
     return policy->is_wanted || (fsm->oldest_ms != 0 && now_ms - fsm->oldest_ms >= policy->age_ms);
 }
 
@@ -108,7 +110,12 @@ static void end_flush(struct job *job)
 static void freeze_rows_when_due(struct fsm *fsm, const struct fsm_flush_policy *policy,
                                  uint64_t now_ms)
 {
-    if (!flush_is_due(fsm, policy, now_ms) || !store_flush_begin(fsm->store, &fsm->flush))
+    enum { ROW_COST = 1024 }; /* A row takes as long as copying so many bytes. */
+    if (!flush_is_due(fsm, policy, now_ms))
+        return;
+    fsm->frozen_cost =
+        store_buffered_bytes(fsm->store) + store_buffered_rows(fsm->store) * ROW_COST;
+    if (!store_flush_begin(fsm->store, &fsm->flush))
         return;
     adopt_job(fsm, &fsm->flush.job, end_flush);
     fsm->flush_state = FSM_FLUSH_FROZEN;
@@ -119,15 +126,21 @@ static void freeze_rows_when_due(struct fsm *fsm, const struct fsm_flush_policy 
 /* Submits the frozen flush if the WAL of this node has synced its entries (L2). Without this
  * condition, a crash could leave rows in LevelDB whose entries are lost in the log. Another leader
  * could then replace these entries. */
-static void submit_flush_when_synced(struct fsm *fsm, uint64_t wal_synced_index,
-                                     struct worker *worker)
+static void submit_flush_when_synced(struct fsm *fsm, const struct fsm_flush_policy *policy,
+                                     uint64_t wal_synced_index, struct worker *worker)
 {
     ASSERT(fsm->flush_state == FSM_FLUSH_FROZEN); /* L2: at most one flush at a time */
     ASSERT(fsm->flush.applied_index <= store_applied(fsm->store).applied_index);
     if (fsm->flush.applied_index > wal_synced_index && !NODE_MUTANT(flush_ahead_of_log))
         return;
-    if (worker_submit(worker, &fsm->flush.job))
+    /* The one thread of the worker keeps flushes and maintenance apart. */
+    if (fsm->work == NULL && fsm->frozen_cost < policy->inline_bytes_max) {
         fsm->flush_state = FSM_FLUSH_RUNNING;
+        fsm->flush.job.run(&fsm->flush.job);
+        end_flush(&fsm->flush.job);
+    } else if (worker_submit(worker, &fsm->flush.job)) {
+        fsm->flush_state = FSM_FLUSH_RUNNING;
+    }
 }
 
 static void end_maintenance(struct job *job)
@@ -164,7 +177,7 @@ bool fsm_submit_due_jobs(struct fsm *fsm, const struct fsm_flush_policy *policy,
     if (fsm->flush_state == FSM_FLUSH_IDLE)
         freeze_rows_when_due(fsm, policy, now_ms);
     if (fsm->flush_state == FSM_FLUSH_FROZEN)
-        submit_flush_when_synced(fsm, wal_synced_index, worker);
+        submit_flush_when_synced(fsm, policy, wal_synced_index, worker);
     if (fsm->work == NULL)
         submit_maintenance(fsm, now_ms, worker);
     return fsm->flush_state == FSM_FLUSH_FROZEN;

@@ -31,6 +31,7 @@ struct fsm {
     /* Time of the oldest applied entry that is not part of the flush; 0: none. */
     uint64_t oldest_ms;
     uint64_t frozen_ms; /* time of the oldest applied entry in the flush */
+    size_t frozen_cost; /* bytes of the flush, plus a fixed number for each row */
 };
 
 /* Opens the shard's store. Blocks. If store_open fails, returns its error, and nothing stays
@@ -52,6 +53,12 @@ struct fsm_flush_policy {
     /* A flush also starts when this many rows are buffered, including replaced ones. 0: no
      * limit. */
     size_t rows_max;
+    /* The same for store_buffered_growth. A late flush saves the writes of replaced rows, and
+     * merges of small ones. For new large values, it only takes memory. */
+    size_t growth_max;
+    /* The loop itself writes a flush with a lower frozen_cost. Only for a database that never
+     * blocks. */
+    size_t inline_bytes_max;
     uint64_t age_ms; /* a flush also starts when the oldest entry is this old */
     bool is_wanted;  /* start a flush now if any row is buffered */
     bool lacks_room; /* start no flush: the disk has no room for it (store_disk_space_needed) */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/util/mutants.h"
+#include "exec/exec.h"
 #include "exec/state/counters.h"
 #include "exec/state/gate.h"
 #include "exec/state/leader.h"
@@ -11,9 +12,9 @@
 #include "node/address.h"
 #include "node/internal.h"
 #include "raft/membership/links.h"
+#include "raft/wal/journal.h"
 #include "router/forward/origin.h"
 #include "server/resp/tls_settings.h"
-#include "exec/exec.h"
 
 enum {
     SILENT_US = 3000000, /* a link without messages for this long is closed and established again */
@@ -67,6 +68,7 @@ static bool open_links(struct node *node, const struct members *listed, struct b
         .secret = bytes_of_string(config->cluster_secret),
         .other_secret = bytes_of_string(config->cluster_secret_other),
         .refuses_formation = node->directory.has_quarantine,
+        .epoch = node->directory.journal == NULL ? 0 : journal_epoch(node->directory.journal),
         .configured = *listed,
         .use_tls = config->tls_cluster || config->tls_replication,
         .tls_files = tls_settings_files(config),

@@ -6,9 +6,10 @@
 #include "base/util/mem.h"
 #include "base/util/prng.h"
 #include "base/util/steps.h"
+#include "data/keyspace/catalog.h"
 #include "fsm/blob/kv_values.h"
 #include "fsm/leveldb/kv_leveldb.h"
-#include "fsm/leveldb/kv_temporary.h"
+#include "fsm/memory/kv_temporary.h"
 #include "node/address.h"
 #include "node/descriptors.h"
 #include "ops/bulkload/bulk_loader.h"
@@ -18,6 +19,7 @@
 #include "raft/group/shard.h"
 #include "raft/membership/cluster_list.h"
 #include "raft/membership/version_plan.h"
+#include "raft/wal/journal.h"
 
 /* Creates the directory, unless it exists. */
 static bool make_dir(struct directory *directory, const char *path, struct buf *error)
@@ -31,11 +33,11 @@ static bool make_dir(struct directory *directory, const char *path, struct buf *
 
 /* True if the directory has a file whose name begins with `prefix`. False if the directory does not
  * exist. */
-static bool has_file_with_prefix(struct directory *directory, const char *dir, const char *prefix)
+static bool has_file_with_prefix(struct disk *disk, const char *dir, const char *prefix)
 {
     struct buf names = {0};
     bool has = false;
-    (void)directory->disk->ops->list_dir(directory->disk, dir, &names);
+    (void)disk->ops->list_dir(disk, dir, &names);
     for (const char *name = NULL; (name = path_next_name(&names, name)) != NULL;)
         has |= strncmp(name, prefix, strlen(prefix)) == 0;
     buf_free(&names);
@@ -212,8 +214,9 @@ static bool sync_identity(struct directory *directory, struct buf *error)
 static bool check_is_empty(struct directory *directory, struct buf *error)
 {
     const char *dir = directory->config->dir;
-    if (!has_file_with_prefix(directory, dir, "wal") &&
-        !has_file_with_prefix(directory, dir, "shard-"))
+    if (!has_file_with_prefix(directory->disk, dir, "wal") &&
+        !has_file_with_prefix(directory->disk, dir, JOURNAL_NAME) &&
+        !has_file_with_prefix(directory->disk, dir, "shard-"))
         return true;
     buf_printf(error,
                "%s/quoin.id is missing, but the directory contains data. Restore the file, "
@@ -253,8 +256,7 @@ static bool discard_incomplete_build(struct directory *directory, struct buf *er
 {
     const char *dir = directory->config->dir;
     bool was_incomplete = false;
-    if (!directory->config->memory_only &&
-        !bulk_loader_discard_incomplete(directory->disk, dir, &was_incomplete, error))
+    if (!bulk_loader_discard_incomplete(directory->data_disk, dir, &was_incomplete, error))
         return false;
     if (was_incomplete)
         log_write(directory->log, LOG_LEVEL_WARNING,
@@ -314,20 +316,67 @@ static void open_databases(struct directory *directory, uint64_t seed)
         kv_values_new(directory->disk, directory->leveldb, &options);
 }
 
+/* Files of another mode would not be read, and would return with that mode. */
+static bool check_mode(const struct node_options *options, bool has_files, struct buf *error)
+{
+    const char *dir = options->config->dir;
+    bool is_volatile = options->config->memory_only;
+    if (is_volatile && options->config->sqs_port != 0) {
+        buf_append_string(error,
+                          "memory-only: queues promise durability; remove the directive sqs-port");
+        return false;
+    }
+    if (is_volatile && has_file_with_prefix(options->disk, dir, "shard-0000")) {
+        buf_printf(error,
+                   "memory-only: %s has data of a server without this directive. This data would "
+                   "not be read; use another directory or remove the data",
+                   dir);
+        return false;
+    }
+    if ((is_volatile && has_files) || !has_file_with_prefix(options->disk, dir, JOURNAL_NAME))
+        return true;
+    buf_printf(error,
+               "%s belongs to a memory-only cluster: set memory-only yes and cluster-secret, or "
+               "use another directory",
+               dir);
+    return false;
+}
+
+static bool open_journal(struct directory *directory, uint64_t epoch, struct buf *error)
+{
+    struct journal_options options = {
+        .disk = directory->disk,
+        .dir = directory->config->dir,
+        .store_id = directory->identity.store_id,
+        .group_count = (uint32_t)directory->config->shards,
+        .was_begun = directory->identity.has_log != 0,
+        .is_lasting = catalog_row_is_lasting,
+    };
+    enum wal_err err = journal_open(&directory->journal, &options, error);
+    directory->has_lost_promises = err == WAL_GONE || err == WAL_DAMAGED;
+    directory->is_epoch_new = err == WAL_OK && epoch > journal_epoch(directory->journal);
+    if (directory->is_epoch_new)
+        journal_set_epoch(directory->journal, epoch);
+    return err == WAL_OK;
+}
+
 /* Takes the lock first, because two processes that use the same directory would destroy its
  * data. */
 bool directory_open(struct directory *directory, const struct node_options *options,
                     struct buf *error)
 {
     const struct config *config = options->config;
-    bool has_lock = options->has_lock && !config->memory_only;
+    bool has_files = !config->memory_only || config->cluster_secret[0] != 0;
+    bool has_lock = options->has_lock && has_files;
     *directory = (struct directory){
         .config = config,
         .log = options->log,
-        .disk = config->memory_only ? disk_null_new() : options->disk,
+        .data_disk = config->memory_only ? disk_null_new() : options->disk,
         .kv = config->memory_only ? kv_temporary_new() : options->kv,
     };
-    if (!slot_setting_parse((const char *const *)config->key_groups.items, config->key_groups.count,
+    directory->disk = has_files ? options->disk : directory->data_disk;
+    if (!check_mode(options, has_files, error) ||
+        !slot_setting_parse((const char *const *)config->key_groups.items, config->key_groups.count,
                             config->cluster_enabled, &directory->slot_setting, error) ||
         !make_dir(directory, config->dir, error))
         return false;
@@ -336,13 +385,14 @@ bool directory_open(struct directory *directory, const struct node_options *opti
         return false;
     if (!finish_repairs(directory, error))
         return false;
-    directory->disk_size = has_lock ? filesystem_size_bytes(config->dir) : 0;
+    directory->disk_size =
+        has_lock && !config->memory_only ? filesystem_size_bytes(config->dir) : 0;
     if (!discard_incomplete_build(directory, error) || !open_identity(directory, options, error))
         return false;
     directory->wal_dir = path_new(config->dir, "wal");
     if (directory->kv == NULL)
         open_databases(directory, options->seed ^ options->hash_secret);
-    return true;
+    return !config->memory_only || open_journal(directory, options->epoch, error);
 }
 
 void directory_close(struct directory *directory)
@@ -352,34 +402,10 @@ void directory_close(struct directory *directory)
     kv_leveldb_free(directory->leveldb);
     if (directory->config != NULL && directory->config->memory_only) {
         kv_temporary_free(directory->kv);
-        disk_null_free(directory->disk);
+        disk_null_free(directory->data_disk);
+        journal_free(directory->journal);
     }
     lock_release(directory->lock);
-}
-
-bool node_check_memory_only(const struct config *config, struct buf *error)
-{
-    ASSERT(config->memory_only);
-    if (config->cluster[0] != 0 || config->cluster_secret[0] != 0) {
-        /* Other members rely on votes and entries that a node has acknowledged (L4). */
-        buf_printf(error,
-                   "memory-only: a node that stores nothing on disk cannot belong to a cluster; "
-                   "remove the directive %s or memory-only",
-                   config->cluster[0] != 0 ? "cluster" : "cluster-secret");
-        return false;
-    }
-    struct identity identity;
-    struct buf ignored = {0};
-    enum identity_err err = identity_read(disk_real(), config->dir, &identity, &ignored);
-    buf_free(&ignored);
-    if (err == IDENTITY_ABSENT)
-        return true;
-    buf_printf(
-        error,
-        "memory-only: %s has data of a server without this directive. This data would not be "
-        "read; use another directory or remove the data",
-        config->dir);
-    return false;
 }
 
 /* ---- the log ---- */
@@ -387,7 +413,7 @@ bool node_check_memory_only(const struct config *config, struct buf *error)
 bool directory_has_log(struct directory *directory)
 {
     return directory->identity.has_log ||
-           has_file_with_prefix(directory, directory->config->dir, "shard-");
+           has_file_with_prefix(directory->disk, directory->config->dir, "shard-");
 }
 
 bool directory_record_log(struct directory *directory, struct buf *error)

@@ -2,8 +2,8 @@
  * environment that opens its databases. It is opened before any other file, so that no data is read
  * or written for the wrong node or cluster.
  *
- * With `memory-only yes`, the disk stores nothing (base/os/disk_null.h), and the few rows are in
- * memory (fsm/leveldb/kv_temporary.h). */
+ * With `memory-only yes`, it has only the identity and the journal, and a node without a
+ * cluster-secret has no files at all. */
 #pragma once
 
 #include "base/os/lock.h"
@@ -14,9 +14,12 @@
 struct directory {
     const struct config *config;
     struct log *log;
-    struct disk *disk;
-    struct lock *lock;                /* NULL: the directory is not locked */
-    struct identity identity;         /* the content of quoin.id */
+    struct disk *disk;        /* for the identity */
+    struct disk *data_disk;   /* for the log, the rows, and all else with keys */
+    struct journal *journal;  /* NULL: the log is durable */
+    bool is_epoch_new;        /* No earlier start has taken part in the epoch of the journal. */
+    struct lock *lock;        /* NULL: the directory is not locked */
+    struct identity identity; /* the content of quoin.id */
     struct slot_setting slot_setting; /* of the configuration; the identity has the valid rules */
     uint64_t disk_size;               /* bytes; 0: unknown */
     bool has_quarantine;              /* DIR/damaged exists: this node has belonged to a cluster */

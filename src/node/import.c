@@ -39,7 +39,7 @@ static bool load_files(struct node *node, const struct redis_files *files, struc
     struct rdb_load_result result;
     struct rdb_load_options options = {
         .files = files,
-        .loader = {.disk = node->directory.disk,
+        .loader = {.disk = node->directory.data_disk,
                    .dir = node->config->dir,
                    .shards = node->shard_count,
                    .slot_rules = rules,
@@ -79,9 +79,9 @@ static bool has_redis_files(const struct node *node)
 
 bool node_import_redis_files(struct node *node, struct buf *error)
 {
-    ASSERT(node->wal == NULL && !node->config->memory_only);
+    ASSERT(node->wal == NULL);
     struct redis_files files;
-    bool is_ok = redis_files_find(node->directory.disk, node->config, &files, error) &&
+    bool is_ok = redis_files_find(node->directory.data_disk, node->config, &files, error) &&
                  (files.paths.size == 0 || load_files(node, &files, error));
     buf_free(&files.paths);
     return is_ok;
@@ -93,7 +93,7 @@ bool node_import_if_alone(struct node *node, struct buf *error)
     const char *dir = node->config->dir;
     if (!has_redis_files(node))
         return true;
-    if (directory_has_log(&node->directory))
+    if (directory_has_log(&node->directory) && !node->config->memory_only)
         log_write(node->log, LOG_LEVEL_NOTICE,
                   "Import: the RDB file or AOF in %s is not loaded, because this node has been "
                   "started before. An import needs a directory without data of Quoin",

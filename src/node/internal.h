@@ -96,6 +96,7 @@ struct node {
     struct peers *peers;   /* NULL: no links to other nodes */
     struct origin *origin; /* the forwarded requests of this node's clients; NULL: no links */
     bool holds_requests;   /* see server_drop_old_requests */
+    uint64_t next_epoch;   /* see NODE_OUTDATED */
     struct transport *transport;
     /* The requests that this node executes for other nodes. */
     struct forward_server *forward_server;
@@ -220,3 +221,10 @@ void node_handle_done_jobs(struct node *node);
 void node_record_log_sync(struct node *node);
 /* Reports the delays that exec has measured in this turn. */
 void node_record_delays(struct node *node);
+
+/* ---- epoch.c ---- */
+
+/* Enters the epoch of the other nodes. REQUIRES: no shard is open. */
+void node_adopt_epoch(struct node *node);
+/* Returns false if the node must be opened again, in a new epoch. */
+MUST_USE bool node_continue_epoch(struct node *node);

@@ -47,6 +47,7 @@ static bool wait_for_cluster(struct node *node, struct formation_wait *wait, str
         if (is_ok && formation_may_found_cluster(wait))
             is_ok = found_cluster(node, wait, error);
         peers_flush(node->peers);
+        node_adopt_epoch(node);
         if (!is_ok)
             return false;
     }

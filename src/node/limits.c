@@ -16,6 +16,9 @@ enum {
     /* Writes wait when the unflushed bytes exceed the flush size by this factor. */
     BACKLOG_FLUSHES = 3,
     BACKLOG_MIN = 64 << 20,
+    /* Unflushed large values of new keys may have this part of the data, or this size. */
+    GROWTH_SHARE = 32,
+    GROWTH_MIN = 12 << 20,
     FLUSH_BYTES_MIN = 1 << 20, /* lowest flush-bytes of one shard, if there are many shards */
     FLUSH_ROWS_MIN = 1 << 14,  /* lowest flush-rows of one shard, if there are many shards */
 };
@@ -63,6 +66,26 @@ static uint64_t backlog_max_of(const struct limits *limits)
     return max(max(flushes, flush + flush / 2), least < BACKLOG_MIN ? least : BACKLOG_MIN);
 }
 
+/* A flush into memory has no fixed cost. Once the loop looks up many rows, small flushes of its own
+ * are cheaper than a lock that it shares with another thread. */
+struct fsm_flush_policy limits_for_flush(const struct limits *limits, uint64_t data_size)
+{
+    bool is_in_memory = limits->config->memory_only;
+    if (is_in_memory && data_size > limits->memory_max / 4)
+        return (struct fsm_flush_policy){
+            .bytes_max = 64 << 10, .inline_bytes_max = 8 << 20, .age_ms = 100};
+    uint64_t growth_max =
+        flush_limit_of_shard(limits, max(data_size / GROWTH_SHARE, GROWTH_MIN), FLUSH_BYTES_MIN);
+    return (struct fsm_flush_policy){
+        .bytes_max = is_in_memory && growth_max < limits->shard_flush_bytes
+                         ? growth_max
+                         : limits->shard_flush_bytes,
+        .rows_max = limits->shard_flush_rows,
+        .growth_max = growth_max,
+        .age_ms = is_in_memory ? 500 : (uint64_t)limits->config->flush_age_ms,
+    };
+}
+
 /* ---- the limits of the components ---- */
 
 /* Returns the rules for eviction. */
@@ -99,6 +122,9 @@ static void set_data_limits(const struct config *config, struct exec_limits *lim
     ASSERT(config->maxmemory_samples > 0);
     limits->policy = policy_of(config);
     limits->data_max = config->maxdata;
+    limits->has_rows_in_memory = config->memory_only;
+    if (config->memory_only && limits->data_max == 0)
+        limits->data_max = config->maxmemory;
     if (!limits->policy.is_evicting || limits->data_max != 0)
         return;
     /* Without maxdata, a policy that evicts keys gives maxmemory the meaning that it has in Redis.
@@ -260,6 +286,7 @@ void limits_update(struct limits *limits)
     limits->backlog_max = backlog_max_of(limits);
     limits->backlog_excess_max = exec_least_request_budget(limits->memory_max) / 2;
     limits->log_tail = log_tail_of(limits);
+
     limits->sync = sync_mode_of(config);
     limits->election_timeout_us = (uint64_t)config->election_timeout_ms * 1000;
     limits->snapshots = snapshots_limits_of(limits);

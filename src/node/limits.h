@@ -30,6 +30,9 @@ void limits_init(struct limits *limits, const struct config *config, uint64_t di
 /* To be called after the configuration has changed. */
 void limits_update(struct limits *limits);
 
+/* Returns the sizes and the age at which a shard flushes. data_size: bytes of all shards. */
+struct fsm_flush_policy limits_for_flush(const struct limits *limits, uint64_t data_size);
+
 /* long_work_min: see struct node_options. */
 struct exec_limits limits_for_exec(const struct limits *limits, uint64_t long_work_min);
 

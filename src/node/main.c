@@ -185,10 +185,48 @@ static void close_stopped_node(struct node *node, const struct config *config, s
         _exit(0); /* A helper thread still uses the configuration and the log. */
 }
 
+static void log_start(const struct config *config, struct log *log)
+{
+    if (config->memory_only)
+        log_write(log, LOG_LEVEL_NOTICE,
+                  "quoin " QUOIN_VERSION " is starting, process %ld, memory-only: no keys are "
+                  "written to disk, and all keys are lost when %s",
+                  (long)getpid(),
+                  config->cluster_secret[0] == 0 ? "the server ends"
+                                                 : "a majority of the nodes ends");
+    else
+        log_write(log, LOG_LEVEL_NOTICE,
+                  "quoin " QUOIN_VERSION " is starting, process %ld, data in %s", (long)getpid(),
+                  config->dir);
+}
+
+/* Replaces the node by one of the next epoch. Ends the process if that is impossible. */
+static void open_next_epoch(struct node **node, struct node_options *options)
+{
+    struct buf error = {0};
+    options->epoch = node_next_epoch(*node);
+    options->seed = random_seed();
+    if (node_can_close(*node)) {
+        node_close(*node);
+        if (node_open(node, options, &error)) {
+            buf_free(&error);
+            return;
+        }
+    } else {
+        buf_append_string(&error, "a command hangs on a helper thread");
+    }
+    log_write(options->log, LOG_LEVEL_WARNING,
+              "Stopping at once, because the new epoch cannot begin: %.*s", (int)error.size,
+              (const char *)error.data);
+    _exit(1);
+}
+
 /* Opens the node and runs turns until it stops. Returns the exit status of the process. */
-static int run_server(struct config *config, struct log *log, struct bytes notes)
+static int run_server(struct config *config, struct log *log, struct bytes notes,
+                      struct buf *acl_text)
 {
     struct node_options options = {
+        .acl_text = acl_text,
         .config = config,
         .log = log,
         .disk = disk_real(),
@@ -206,25 +244,21 @@ static int run_server(struct config *config, struct log *log, struct bytes notes
     };
     struct node *node;
     struct buf error = {0};
-    if (config->memory_only)
-        log_write(log, LOG_LEVEL_NOTICE,
-                  "quoin " QUOIN_VERSION " is starting, process %ld, memory-only: no data is "
-                  "written to disk, and all data is lost when the server ends",
-                  (long)getpid());
-    else
-        log_write(log, LOG_LEVEL_NOTICE,
-                  "quoin " QUOIN_VERSION " is starting, process %ld, data in %s", (long)getpid(),
-                  config->dir);
+    log_start(config, log);
     log_config_notes(log, notes);
     if (config->appendfsync != CONFIG_FSYNC_ALWAYS && !config->memory_only)
         log_write(log, LOG_LEVEL_WARNING,
                   "Configuration: appendfsync is not 'always', so a power failure can lose "
                   "acknowledged writes");
+    if (config->appendfsync == CONFIG_FSYNC_ALWAYS && !config->memory_only &&
+        config->maxmemory_policy != CONFIG_POLICY_NOEVICTION)
+        log_write(log, LOG_LEVEL_NOTICE,
+                  "Configuration: keys may be evicted, but each write waits for the disk. A cache "
+                  "is faster with appendfsync no, or memory-only yes (conf/guide/cache.md)");
     if (!node_limit_clients(config, log))
         return 1;
     (void)memory_purge_in_background(); /* has an effect only with jemalloc */
-    bool is_possible = !config->memory_only || node_check_memory_only(config, &error);
-    if (!is_possible || !node_open(&node, &options, &error)) {
+    if (!node_open(&node, &options, &error)) {
         if (error.size == 0) { /* the process received a signal while it waited for a cluster */
             log_write(log, LOG_LEVEL_WARNING, "Stopped while waiting for a cluster");
             return 0;
@@ -239,8 +273,11 @@ static int run_server(struct config *config, struct log *log, struct bytes notes
     write_pidfile(config, log);
     report_ready(config, log);
     enum node_state state = NODE_RUNNING;
-    while (state == NODE_RUNNING)
+    while (state == NODE_RUNNING || state == NODE_OUTDATED) {
+        if (state == NODE_OUTDATED)
+            open_next_epoch(&node, &options);
         state = node_turn(node, node_poll(node, true));
+    }
     if (state == NODE_FAILED) {
         /* The process ends without closing the node, because closing could still write to the log.
          * The next start recovers from the log. */
@@ -299,7 +336,9 @@ static int start_server(struct config *config, struct bytes notes)
     if (config->syslog_enabled)
         log_open_syslog(&log, config->syslog_ident, config->syslog_facility);
     crash_install(&log, QUOIN_VERSION);
-    int result = run_server(config, &log, notes);
+    struct buf acl_text = {0};
+    int result = run_server(config, &log, notes, &acl_text);
+    buf_free(&acl_text);
     crash_uninstall();
     log_fini(&log);
     return result;

@@ -17,13 +17,14 @@ struct node_options {
     struct config *config;
     struct log *log;
     struct disk *disk;
-    struct kv_env *kv; /* opens the databases; NULL: LevelDB with a cache of block-cache-size, or
-                          kv_temporary.h with `memory-only yes` */
+    struct kv_env *kv; /* opens the databases; NULL: LevelDB with a cache of block-cache-size */
     bool has_threads;  /* false: there are no worker threads, and node_run_job runs their jobs */
     bool has_sockets;  /* false: there are no sockets, and server_client_new creates clients */
     bool has_lock;     /* lock the data directory against other processes */
     int stop_fd;       /* a signalfd that becomes readable when the process must stop; -1: none */
     uint64_t seed;     /* for random ids, timeouts and choices */
+    uint64_t epoch;    /* see NODE_OUTDATED; otherwise 0 */
+    struct buf *acl_text; /* see server_load_users; may be NULL without an aclfile */
     /* wal_options.new_secret. It does not come from `seed`, because commands show those ids. */
     uint64_t log_secret;
     /* Is mixed into the seed of each hash function. A client can compute `seed` from an id, and
@@ -48,11 +49,6 @@ struct node_options {
  * node_open. */
 MUST_USE bool node_limit_clients(struct config *config, struct log *log);
 
-/* Checks whether a node can run with `memory-only yes`. Returns false if it belongs to a cluster,
- * or if the data directory has data of an earlier start. That data would be invisible, and would
- * come back when the directive is removed. */
-MUST_USE bool node_check_memory_only(const struct config *config, struct buf *error);
-
 /* Opens or creates the data directory, recovers the data (L4), and listens for clients. Blocks,
  * possibly for days if the node has to wait for its cluster. Returns false if this fails. Then
  * nothing is left open, and error names the file or directive in one line. error is empty if the
@@ -72,7 +68,11 @@ enum node_state {
     NODE_STOPPED, /* after SHUTDOWN or a signal: call node_close and exit with success */
     /* The log cannot be written or synced: exit immediately; node_failure has the reason. */
     NODE_FAILED,
+    /* The data belong to an epoch that has ended (L18). Close the node, and open it again with
+     * another seed, and with node_next_epoch as options.epoch. */
+    NODE_OUTDATED,
 };
+uint64_t node_next_epoch(const struct node *node);
 
 /* Waits for events until the next deadline, or not at all if may_wait is false. */
 struct net_events node_poll(struct node *node, bool may_wait);

@@ -18,6 +18,7 @@
 #include "raft/group/openings.h"
 #include "raft/peers/peers_metrics.h"
 #include "raft/snapshot/snapshot_metrics.h"
+#include "raft/wal/journal.h"
 #include "raft/wal/wal_metrics.h"
 #include "router/forward/origin.h"
 #include "server/resp/tls_settings.h"
@@ -116,6 +117,7 @@ static bool open_wal(struct node *node, struct wal_recovery **recovery, struct b
 {
     ASSERT(node->wal == NULL && node->health != NULL);
     ASSERT(node->directory.identity.cluster_id != 0); /* the log belongs to one cluster */
+    struct journal *journal = node->directory.journal;
     struct buf note = {0};
     uint64_t segment_size = node->limits.health.segment_size;
     struct wal_options options = {
@@ -126,9 +128,10 @@ static bool open_wal(struct node *node, struct wal_recovery **recovery, struct b
         .sync = node->limits.sync,
         .store_id = node->directory.identity.store_id,
         .new_secret = node->options.log_secret,
-        .was_begun = directory_has_log(&node->directory),
+        .was_begun = journal == NULL && directory_has_log(&node->directory),
     };
-    enum wal_err err = wal_open(&node->wal, node->directory.disk, &options, recovery, &note, error);
+    enum wal_err err =
+        wal_open(&node->wal, node->directory.data_disk, &options, recovery, &note, error);
     if (note.size > 0)
         log_write(node->log, LOG_LEVEL_WARNING, "Write-ahead log: recovery: %.*s", (int)note.size,
                   (const char *)note.data);
@@ -136,7 +139,8 @@ static bool open_wal(struct node *node, struct wal_recovery **recovery, struct b
     node->directory.has_lost_promises = err == WAL_GONE || err == WAL_DAMAGED;
     if (node->directory.has_lost_promises && node->directory.identity.members.count != 1)
         shard_append_repair_command(node_id(node), error);
-    return err == WAL_OK;
+    return err == WAL_OK &&
+           (journal == NULL || wal_make_volatile(node->wal, journal, *recovery, error));
 }
 
 static size_t clamp(size_t value, size_t min, size_t max)
@@ -186,7 +190,7 @@ static struct shard_options make_shard_options(struct node *node, struct wal_rec
         .store =
             {
                 .dir = (const char *)dir->data,
-                .disk = node->directory.disk,
+                .disk = node->directory.data_disk,
                 .env = node->directory.kv,
                 .identity = node->directory.identity.cluster_id,
                 .shard = id,
@@ -202,6 +206,21 @@ static struct shard_options make_shard_options(struct node *node, struct wal_rec
                 .members = members,
             },
     };
+}
+
+/* A volatile shard begins with the rows of the journal. Without a term, it has promised nothing. */
+static void begin_with_journal(const struct directory *directory, struct shard_options *options)
+{
+    const struct journal_base *base = journal_base(directory->journal, options->id);
+    options->has_lost_memory = !directory->is_epoch_new && options->recovered->hard.term > 0;
+    options->store.create = true;
+    options->store.first = (struct store_meta){.applied_index = base->index,
+                                               .applied_term = base->term,
+                                               .stamp_us = base->stamp_us,
+                                               .lineage = buf_bytes(&base->lineage)};
+    options->store.first_rows = buf_bytes(&base->rows);
+    if (base->members.size > 0)
+        options->store.members = buf_bytes(&base->members);
 }
 
 /* A shard with lost rows is opened as well: it votes and stores entries until a snapshot
@@ -231,7 +250,7 @@ static bool open_next_shard(struct node *node, struct shard_openings *openings, 
 /* Simulators need a fixed order. On a full disk, LevelDB has room for one opening at most. */
 static int count_opening_threads(const struct node *node)
 {
-    if (!node->options.has_threads || node->shard_count == 1 || node->config->memory_only ||
+    if (!node->options.has_threads || node->shard_count == 1 ||
         health_found_full_disk(node->health))
         return 0;
     return node->shard_count < OPENING_THREADS ? (int)node->shard_count : OPENING_THREADS;
@@ -243,8 +262,11 @@ static bool open_each_shard(struct node *node, struct wal_recovery *recovery, st
     struct shard_options *options = mem_alloc(count * sizeof(*options));
     struct buf *dirs = mem_zero(count * sizeof(*dirs)), members = {0};
     members_append(&members, &node->directory.identity.members);
-    for (uint32_t id = 0; id < count; id++)
+    for (uint32_t id = 0; id < count; id++) {
         options[id] = make_shard_options(node, recovery, id, buf_bytes(&members), &dirs[id]);
+        if (node->directory.journal != NULL)
+            begin_with_journal(&node->directory, &options[id]);
+    }
     struct shard_openings *openings =
         shard_openings_begin(options, count, count_opening_threads(node), node->options.measure_us);
     bool is_open = true;
@@ -334,7 +356,7 @@ static void open_health(struct node *node)
 {
     ASSERT(node->wal == NULL);
     struct health_options options = {
-        .disk = node->directory.disk,
+        .disk = node->directory.data_disk,
         .log = node->log,
         .dir = node->config->dir,
         .disk_size = node->directory.disk_size,
@@ -497,11 +519,10 @@ static bool open_exec(struct node *node, struct buf *error)
         .freer = node->workers.freer,
         .migrate = {node->workers.migrate, node->config->tls_cluster ? new_tls_for_migrate : NULL,
                     node->config},
-        .warm = {peers_rpc(node->peers), node->directory.disk, node->config->dir,
+        .warm = {peers_rpc(node->peers), node->directory.data_disk, node->config->dir,
                  node->workers.export},
         .log = node->log,
         .limits = limits_for_exec(&node->limits, node->options.long_work_min),
-        .is_memory_only = node->config->memory_only,
         .measure_us = node->options.measure_us,
     };
     return exec_new(&node->exec, &options, error);
@@ -533,7 +554,8 @@ static bool open_server(struct node *node, struct buf *error)
                   .find_tls_port = find_tls_port_of_leader},
     };
     server_open(node->server, &options);
-    if (!server_load_users(node->server, error) || !server_load_certificates(node->server, error))
+    if (!server_load_users(node->server, node->options.acl_text, error) ||
+        !server_load_certificates(node->server, error))
         return false;
     node_doubt_users(node);
     const char *why;
@@ -572,7 +594,6 @@ static void open_cuts(struct node *node)
         .exec = node->exec,
         .watermarks = node->watermarks,
         .worker = node->workers.export,
-        .is_memory_only = node->config->memory_only,
     });
 }
 
@@ -582,7 +603,7 @@ static void open_clock_guard(struct node *node)
         .log = node->log,
         .now = &node->now,
         .watermarks = node->watermarks,
-        .disk = node->directory.disk,
+        .disk = node->directory.data_disk,
         .dir = node->config->dir,
         .worker = node->workers.export,
         .store_id = node->directory.identity.store_id,
@@ -593,7 +614,7 @@ static void open_clock_guard(struct node *node)
 static void open_archive(struct node *node)
 {
     node->archive = archive_open(&(struct archive_options){
-        .disk = node->directory.disk,
+        .disk = node->directory.data_disk,
         .dir = node->config->dir,
         .cluster_id = node->directory.identity.cluster_id,
         .replicas = &node->replicas,
@@ -614,7 +635,7 @@ static void open_saves(struct node *node)
         .config = node->config,
         .now = &node->now,
         .log = node->log,
-        .disk = node->directory.disk,
+        .disk = node->options.disk,
         .exec = node->exec,
         .cuts = node->cuts,
         .worker = node->workers.export,

@@ -113,7 +113,7 @@ static bool all_shards_have_leaders(const struct startup *startup)
     REPLICAS_FOR_EACH(startup->options.replicas, id) {
         uint64_t leader = shard_leader(replicas_get(startup->options.replicas, id));
         bool is_us = leader == startup->options.node_id;
-        if (leader == 0 ||
+        if (leader == 0 || shard_has_lost_memory(replicas_get(startup->options.replicas, id)) ||
             (is_us && !shard_may_execute(replicas_get(startup->options.replicas, id))))
             return false;
     }

@@ -155,7 +155,8 @@ static void acknowledge_durable_batches(struct node *node)
  * it. */
 static void write_log_inline(struct node *node)
 {
-    if (!node_is_alone(node) || node->now.boot_us < node->timings.log_slow_until_us)
+    bool may_block = node_is_alone(node) && node->now.boot_us >= node->timings.log_slow_until_us;
+    if (!may_block && wal_journal(node->wal) == NULL)
         return;
     uint64_t begin_us = node_read_duration_clock_us(node);
     bool may_sync =
@@ -206,22 +207,18 @@ static void flush_shards(struct node *node)
     bool is_wanted = is_last || exec_wants_flush(node->exec) || pace == STORE_PACE_SCARCE;
     if (is_wanted || is_long)
         active_set_request_turn_of_all(node->replicas.active_set);
+    struct fsm_flush_policy policy = limits_for_flush(limits, counters_data_size(node->exec));
+    policy.deletes_lack_room = health_do_deletes_lack_room(node->health);
+    policy.pace = pace;
+    policy.is_last = is_last;
     ACTIVE_SET_FOR_EACH(&node->replicas, id) {
-        struct fsm_flush_policy policy = {
-            .bytes_max = limits->shard_flush_bytes,
-            .rows_max = limits->shard_flush_rows,
-            .age_ms = (uint64_t)node->config->flush_age_ms,
-            .is_wanted =
-                is_wanted ||
-                (is_long && (id == pinning || wal_pinned_bytes(node->wal, id) > wal_max)) ||
-                admin_needs_flush(node->admin, id) || cuts_need_flush(node->cuts, id) ||
-                snapshots_need_flush(node->snapshots, id) ||
-                exec_disk_needs_flush(node->exec, id) || shard_log_is_full(node_shard(node, id)),
-            .lacks_room = health_lacks_flush_space(node->health, id),
-            .deletes_lack_room = health_do_deletes_lack_room(node->health),
-            .pace = pace,
-            .is_last = is_last,
-        };
+        policy.is_wanted =
+            is_wanted ||
+            (is_long && (id == pinning || wal_pinned_bytes(node->wal, id) > wal_max)) ||
+            admin_needs_flush(node->admin, id) || cuts_need_flush(node->cuts, id) ||
+            snapshots_need_flush(node->snapshots, id) || exec_disk_needs_flush(node->exec, id) ||
+            shard_log_is_full(node_shard(node, id));
+        policy.lacks_room = health_lacks_flush_space(node->health, id);
         shard_flush(node_shard(node, id), &policy, node->now.boot_us / 1000, node->workers.store);
     }
 }
@@ -308,6 +305,15 @@ static void apply_entries(struct node *node)
     server_empty_outbox(node->server);
 }
 
+static enum node_state find_next_state(struct node *node)
+{
+    if (!node_continue_epoch(node))
+        return NODE_OUTDATED;
+    struct shutdown_request shutdown = admin_shutdown_request(node->admin);
+    return stopping_continue(node->stopping, shutdown, node->now.boot_us) ? NODE_STOPPED
+                                                                          : NODE_RUNNING;
+}
+
 /* Runs one turn. The order of the phases matters. The clock is read after the input (L9). No reply
  * is sent before its entry is applied (L1). */
 enum node_state node_turn(struct node *node, struct net_events events)
@@ -377,9 +383,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     startup_check_ready(node->startup, node->exec, node->now.boot_us);
     node_record_delays(node);
     record_turn_duration(node, begin_us);
-    struct shutdown_request shutdown = admin_shutdown_request(node->admin);
-    return stopping_continue(node->stopping, shutdown, node->now.boot_us) ? NODE_STOPPED
-                                                                          : NODE_RUNNING;
+    return find_next_state(node);
 }
 
 void node_request_shutdown(struct node *node)

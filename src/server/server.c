@@ -158,10 +158,10 @@ void server_free(struct server *server)
     mem_free(server);
 }
 
-bool server_load_users(struct server *server, struct buf *error)
+bool server_load_users(struct server *server, struct buf *acl_text, struct buf *error)
 {
     ASSERT(server->sessions.count == 0);
-    return users_create_configured(&server->sessions.users, error);
+    return users_create_configured(&server->sessions.users, acl_text, error);
 }
 
 bool server_load_certificates(struct server *server, struct buf *error)

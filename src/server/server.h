@@ -81,8 +81,9 @@ struct internal_clients *server_internal_clients(struct server *server);
 void server_free(struct server *server);
 
 /* Reads the ACL users of the configuration and of the aclfile. If a line is invalid, returns false,
- * and *error has the line and the reason. Called once, before clients connect. */
-MUST_USE bool server_load_users(struct server *server, struct buf *error);
+ * and *error has the line and the reason. Called once, before clients connect. An empty *acl_text
+ * gets the text of the file. Otherwise it replaces the file, which a process reads only once. */
+MUST_USE bool server_load_users(struct server *server, struct buf *acl_text, struct buf *error);
 
 /* server_doubt_users applies the stored users, and makes them stale (server/access/stale_users.h).
  * It is called once, after server_load_users. `unapplied` has the catalog entries that entries of

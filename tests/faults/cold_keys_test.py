@@ -1,7 +1,9 @@
 """Data beyond memory: written, paged out, read back whole, deleted and expired while cold.
 """
 
+import glob
 import hashlib
+import os
 import time
 
 import pytest
@@ -208,3 +210,32 @@ def test_a_value_that_was_written_whole_is_not_logged_whole_again_and_again(name
             server.restart(hard=True)
             with server.client() as client:
                 ask(client, "DEBUG DIGEST-VALUE k", digest)
+
+
+def test_scans_and_evictions_know_a_whole_value_by_its_head():
+    """Such values are in blob files, unless one of their elements expires."""
+    with Server(warm_keys="no") as server:
+        with server.client() as client:
+            for name, ((command, _, *words), _) in WHOLE_VALUES.items():
+                client.pipeline((command, name, *words), ("EXPIRE", name, 1000))
+            client("HSETEX", "fields", "EX", 1000, "FIELDS", 50, *PARTS)
+        server.restart()
+        [blobs] = glob.glob(f"{server.data}/shard-*/gen-*/values-*")
+        assert os.path.getsize(blobs) > len(WHOLE_VALUES) * 4000
+        with server.client() as client:
+            for name in WHOLE_VALUES:
+                found = client("SCAN", 0, "COUNT", 100, "TYPE", name)[1]
+                same(set(found) - {b"fields"}, {name.encode()})
+            ask(client, "CONFIG SET maxdata 1 maxmemory-policy volatile-lru", "OK")
+            wait_for(lambda: client("KEYS", "*") == [b"fields"], what="the evictions")
+            same(client("HLEN", "fields"), 50)
+
+
+def test_new_keys_are_flushed_long_before_flush_bytes_but_replaced_ones_are_not():
+    for keys, is_flushed in ((10, False), (10_000, True)):
+        with Server(maxmemory="16gb", flush_bytes="256mb", flush_age_ms=600_000) as server, \
+                server.client() as client:
+            for first in range(0, 10_000, 10):
+                client.pipeline(*(("SET", (first + n) % keys, b"x" * 5000) for n in range(10)))
+            blobs = f"{server.data}/shard-*/gen-*/values-*"
+            wait_for(lambda: bool(glob.glob(blobs)) == is_flushed, what="the expected files")

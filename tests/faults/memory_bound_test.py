@@ -241,9 +241,9 @@ def memory_between_objects(server):
 
 
 def test_objects_move_together_when_most_of_their_neighbours_are_deleted():
-    """In the memory-only mode no object can be paged out, so nothing else frees the memory."""
+    """The objects fit into the memory, so nothing else frees the memory."""
     count = MEMORY * MIB // 200
-    with Server(maxmemory=f"{MEMORY}mb", memory_only="yes") as server:
+    with Server(maxmemory=f"{MEMORY}mb") as server:
         curve = Curve(server)
         with server.client(timeout=60) as client:
             for begin in range(0, count, 500):
@@ -281,7 +281,7 @@ def most_steps_per_ms(server, seconds):
 @pytest.mark.soak
 def test_memory_that_cannot_be_freed_costs_little_work():
     """Large sets do not move, so the places of their deleted members remain."""
-    with Server(counting=True, maxmemory="80mb", memory_only="yes") as server:
+    with Server(counting=True, maxmemory="80mb") as server:
         with server.client(timeout=60) as client:
             members = [f"{number:060d}" for number in range(2000)]
             for number in range(250):

@@ -108,7 +108,7 @@ def test_messages_and_events_of_a_single_node_arrive_in_their_order():
             check_order(client, [subscribe(other)], 8, has_events=False)
             same(client("CONFIG", "SET", "notify-keyspace-events", "E$"), b"OK")
             check_order(client, [other], 8)
-            has_transactions = not directives.keys() & {"cluster-enabled", "memory-only"}
+            has_transactions = "cluster-enabled" not in directives
             check_order_without_changes(client, [other], spans_shards=has_transactions)
 
 

@@ -131,6 +131,24 @@ def test_a_blocked_client_is_served_between_two_writes(second):
         client("DEL", TAGS[0] + "jobs")
 
 
+def aborted_attempts():
+    return sum(int(node.info("everything")["txn_aborted"]) for node in cluster().servers.values())
+
+
+def test_batches_that_contend_for_their_keys_write_once():
+    nodes("all")
+    names, found = keys("contended", 16), []
+    aborted = aborted_attempts()
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(Client(cluster().port(1 + n % 3))) for n in range(48)]
+        for _ in range(20):
+            for n, client in enumerate(clients):
+                client.send_raw(b"".join(encode("INCR", names[(n + at) % 16]) for at in range(16)))
+            found += [client.read() for client in clients for _ in names]
+    same(sorted(found), sorted(list(range(1, 20 * 48 + 1)) * 16))
+    assert aborted_attempts() - aborted < 20 * 48  # The clients soon write one by one.
+
+
 def test_batched_reads_reply_like_single_ones():
     nodes("all")
     a, b, c, d = keys("like", 4)

@@ -603,11 +603,6 @@ def test_too_large_a_reply_of_a_script_is_an_error(memory_only):
     with Server(maxmemory="4mb", memory_only=memory_only) as server, server.client() as r:
         is_refused(r("EVAL", large, 0))
         replies = [r(*request), r("ONCE", "token", *request), transact(r, request, ("PING",))]
-        if memory_only == "yes":
-            error = (b"ERR The script was executed, but its reply needs more memory than maxmemory "
-                     b"allows for one request")
-            same([*replies, r("GET", "n")], [error, error, [error, b"PONG"], b"3"])
-        else:
-            for reply in replies:
-                is_refused(reply)
-            ask(r, "EXISTS n", 0)
+        for reply in replies:
+            is_refused(reply)
+        ask(r, "EXISTS n", 0)

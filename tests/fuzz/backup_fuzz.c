@@ -10,7 +10,7 @@
 #include "base/util/version.h"
 #include "fsm/store/meta.h"
 #include "sim_disk.h"
-#include "fsm/leveldb/kv_temporary.h"
+#include "fsm/memory/kv_temporary.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -48,7 +48,8 @@ def make_words(*words):
     """Other tests run the programs meanwhile, so they must not be built again."""
     server = os.path.relpath(program("quoin"), ROOT)
     admin = os.path.relpath(ADMIN, ROOT)
-    return ["make", "--old-file=all", f"SERVER={server}", f"ADMIN={admin}", *words]
+    return ["make", "--old-file=all", "--old-file=release", f"SERVER={server}", f"RELEASE={server}",
+            f"ADMIN={admin}", *words]
 
 
 @functools.cache

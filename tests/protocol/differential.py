@@ -191,8 +191,7 @@ class Draw:
         while len(steps) < count:
             connection = self.random.randrange(CONNECTIONS) if self.chance(0.15) else 0
             if self.chance(0.01):
-                # With memory-only, only the reference would reload, and choose new encodings.
-                steps.append((connection, ["PING"] if OPTIONS.memory_only else ["DEBUG", "RELOAD"]))
+                steps.append((connection, ["DEBUG", "RELOAD"]))
             elif self.chance(0.01):
                 steps.append((connection, self.hello()))  # RESET and others may have changed it
             elif self.chance(0.03):

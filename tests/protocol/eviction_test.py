@@ -275,3 +275,17 @@ def test_an_eviction_is_an_event():
         message = listener.read()
         same(message[:2], [b"message", b"__keyevent@0__:evicted"])
         ask(r, f"EXISTS {message[2].decode()}", 0)
+
+
+@pytest.mark.quoin_only
+def test_a_value_of_which_only_the_head_is_in_memory_frees_its_whole_size():
+    with Server(warm_keys="no") as server:
+        with server.client() as r:
+            r.pipeline(*(("HSET", key, "field", VALUE * 10) for key in range(400)))
+        server.restart()
+        with server.client() as r:
+            r.pipeline(*(("TTL", key) for key in range(400)))
+            half = int(server.info()["data_size"]) // 2
+            ask(r, f"CONFIG SET maxdata {half} maxmemory-policy allkeys-lru", "OK")
+            wait_for(lambda: int(server.info()["data_size"]) <= half, what="the evictions")
+            assert r("DBSIZE") >= 150

@@ -239,8 +239,10 @@ def test_every_node_has_the_libraries():
         for client in clients.values():
             same(len(client("FUNCTION", "LIST")), 1)
         for i in range(10):  # keys of all shards
-            wait_for(lambda: any(client("FCALL", "add", 1, f"k{i}") == 2
-                                 for client in clients.values()), what="the leader's reply")
+            reply = clients[str(nodes.port(1))]("FCALL", "add", 1, f"k{i}")
+            while isinstance(reply, Error) and reply.startswith(b"MOVED "):  # Leaders may move.
+                reply = clients[reply.decode().rpartition(":")[2]]("FCALL", "add", 1, f"k{i}")
+            same(reply, 2)
         leader = nodes.leader()
         nodes[leader].kill()
         same(nodes.on_leader("FUNCTION", "LOAD", "REPLACE",

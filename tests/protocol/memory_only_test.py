@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from quoin import E, Server, StartFailed, ask, flush, same, wait_for
+from quoin import ROOT, E, Server, StartFailed, ask, free_port, same, wait_for
 
 
 def fill(client, count, *more):
@@ -29,13 +29,11 @@ def test_a_restart_begins_empty_and_nothing_is_on_disk():
             fill(client, 1000)
             ask(client, "SCRIPT LOAD return", b"63143b6f8007b98c53ca2149822777b3566f9241")
             ask(client, "ACL SETUSER alice on", "OK")
-            for command in ("SAVE", "BGSAVE"):
-                ask(client, command, E("ERR cannot save: a node with memory-only yes has no rows…"))
             ask(client, "DEBUG RELOAD", "OK")
             ask(client, "DBSIZE", 1000)
             ask(client, "GET key:7", b"7")
         same(os.listdir(server.data), [])
-        assert "memory-only: no data is written to disk" in server.log().splitlines()[0]
+        assert "memory-only: no keys are written to disk" in server.log().splitlines()[0]
         server.restart()
         with server.client() as client:
             ask(client, "DBSIZE", 0)
@@ -48,20 +46,39 @@ def test_info_and_config_report_that_writes_are_not_durable():
     with Server(memory_only="yes") as server, server.client() as client:
         info = server.info("persistence")
         same((info["memory_only"], info["aof_enabled"]), ("1", "0"))
+        assert b"memory-only" in client("CONFIG", "SET", "appendonly", "yes")
         ask(client, "CONFIG GET appendonly", [b"appendonly", b"no"])
         ask(client, "WAITAOF 1 0 0", E("ERR WAITAOF cannot be used when numlocal is set but "
                                        "appendonly is disabled."))
 
 
 @pytest.mark.single_node("The memory-only mode")
-def test_the_log_may_be_longer_than_its_segments():
-    """The log drops its bytes, but still begins new segments."""
-    with Server(memory_only="yes", wal_segment_size="1mb") as server, server.client() as client:
-        for number in range(60):
-            client("SCRIPT", "LOAD", f"return '{number}{'x' * 100000}'")
-            flush(client)
-        assert int(server.info()["wal_segments_reused"]) > 0
-        same(len(client("EVAL", "return '59" + "x" * 100000 + "'", 0)), 100002)
+def test_save_writes_a_file_that_no_start_loads():
+    with Server(memory_only="yes") as server:
+        with server.client() as client:
+            ask(client, "SET saved 1", "OK")
+            ask(client, "SAVE", "OK")
+        with open(os.path.join(server.data, "dump.rdb"), "rb") as file:
+            assert b"saved" in file.read()
+        server.restart()
+        ask(server.client(), "DBSIZE", 0)
+
+
+def test_without_a_policy_writes_are_refused_at_maxmemory():
+    with Server(memory_only="yes", maxmemory="2mb") as server, server.client() as client:
+        client.pipeline(*[("SET", f"{{k}}{i}", "x" * 4000) for i in range(1500)])
+        ask(client, "SET {k}more 1", E("OOM …"))
+        ask(client, "FLUSHALL", "OK")
+        wait_for(lambda: client("SET", "{k}more", 1) == b"OK")
+
+
+@pytest.mark.modes(follower=None, shards=None)
+@pytest.mark.parametrize("kind", ["memory", "durable", "disk"])
+def test_a_server_starts_with_the_file_of_each_kind_of_cache(kind):
+    with Server(include=os.path.join(ROOT, f"conf/cache-{kind}.conf")) as server:
+        same(server.info()["maxmemory_policy"], "allkeys-lru")
+        same(server.info()["memory_only"], str(int(kind == "memory")))
+        assert "A cache is faster" not in server.log()
 
 
 def start_error(**directives):
@@ -73,10 +90,8 @@ def start_error(**directives):
 
 
 @pytest.mark.single_node("The memory-only mode")
-def test_a_member_of_a_cluster_and_a_directory_with_data_are_refused():
-    assert "remove the directive cluster-secret or memory-only" in start_error(cluster_secret="x")
-    assert "remove the directive cluster or memory-only" in \
-        start_error(cluster="1=127.0.0.1:7001,2=127.0.0.1:7002", node=1)
+def test_queues_and_a_directory_with_data_are_refused():
+    assert "remove the directive sqs-port" in start_error(sqs_port=free_port())
     with Server() as server:
         server.stop()
         server.directives["memory-only"] = "yes"
@@ -106,12 +121,13 @@ def test_an_iteration_returns_every_key_once_while_the_database_grows():
 
 
 @pytest.mark.single_node("The memory-only mode")
-def test_a_request_over_shards_is_refused_with_the_reason():
+def test_a_request_may_use_several_shards():
     with Server(memory_only="yes", shards=4) as server, server.client() as client:
-        error = ask(client, "MSET a 1 b 1 c 1", E("CROSSSLOT …"))
-        assert b"With memory-only" in error, error
-        ask(client, "SWAPDB 0 1", E("ERR SWAPDB with several shards needs `memory-only no`"))
+        ask(client, "MSET a 1 b 1 c 1", "OK")
+        ask(client, "SWAPDB 0 1", "OK")
         ask(client, "DBSIZE", 0)
+        ask(client, "SELECT 1", "OK")
+        ask(client, "DBSIZE", 3)
 
 
 @pytest.mark.single_node("The memory-only mode")
@@ -145,3 +161,52 @@ def test_expired_keys_and_fields_are_deleted_without_a_read():
         wait_for(lambda: client("HLEN", "hash") == 1, what="the expiry of a field")
         wait_for(lambda: "db6" not in server.info("keyspace"), what="the expiry in database 6")
         same(server.info("stats")["expired_keys"], "10001")
+
+
+def test_queues_are_refused_in_scripts_too():
+    with Server(memory_only="yes") as server, server.client() as client:
+        for words in (["SQS", "PURGEQUEUE", "q"],
+                      ["EVAL", "redis.call('SQS', 'PURGEQUEUE', 'q')", 0]):
+            assert b"promises durability" in client(*words)
+
+
+@pytest.mark.parametrize("policy", ["allkeys-lru", "volatile-lru"])
+def test_used_keys_stay_although_they_expire_first(policy):
+    used = [f"used:{number}" for number in range(500)]
+    with Server(memory_only="yes", maxmemory="8mb", maxmemory_policy=policy) as server, \
+            server.client() as client:
+        client.pipeline(*[("SET", key, "v", "EX", 1000) for key in used])
+        for step in range(150):
+            client.pipeline(*[("SET", f"{step}:{number}", "v" * 1000, "EX", 2000)
+                              for number in range(100)], ("MGET", *used))
+        assert client("DBSIZE") < 10000
+        assert client("EXISTS", *used) > 0.95 * len(used)
+
+
+def test_expired_keys_leave_a_full_cache():
+    with Server(memory_only="yes", maxmemory="4mb") as server, server.client() as client:
+        fill(client, 40000, "PX", 2000)
+        wait_for(lambda: client("DBSIZE") == 0, 30)
+
+
+def flood(client, prefix, *options, then):
+    for first in range(0, 15000, 100):
+        client.pipeline(*(("SET", f"{prefix}{first + n}", "x" * 1000, *options)
+                          for n in range(100)), then)
+
+
+@pytest.mark.parametrize("shards", [1, 4])
+def test_a_flood_of_one_hash_tag_leaves_the_busy_keys_of_other_slots(shards):
+    with Server(memory_only="yes", shards=shards, maxmemory="8mb",
+                maxmemory_policy="allkeys-lru") as server, server.client() as client:
+        client.pipeline(*(("SET", key, "x" * 1000) for key in range(50)))
+        flood(client, "{tag}", then=("MGET", *range(50)))
+        assert client("EXISTS", *range(50)) >= 45
+
+
+def test_volatile_ttl_keeps_the_latest_expiries_of_a_small_cache():
+    with Server(memory_only="yes", shards=4, maxmemory="2mb",
+                maxmemory_policy="volatile-ttl") as server, server.client() as client:
+        client.pipeline(*(("SET", key, "x" * 1000, "EX", 999999) for key in range(100)))
+        flood(client, "short", "EX", 600, then=("PING",))
+        assert client("EXISTS", *range(100)) >= 90

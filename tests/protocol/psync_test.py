@@ -391,14 +391,11 @@ def test_the_17th_replica_is_refused():
         same(stack.enter_context(Replica(server.port)).psync(), b"-NOMASTERLINK")
 
 
-def test_without_an_archive_only_a_file_is_sent_and_without_rows_nothing():
-    with Server(archive_keep=0) as server, server.client() as r:
-        assert b"archive-keep" in r("PSYNC", "?", -1)
+@pytest.mark.parametrize("name,value", [("archive-keep", 0), ("memory-only", "yes")])
+def test_without_an_archive_only_a_file_is_sent(name, value):
+    with Server(**{name: value}) as server, server.client() as r:
+        assert name.encode() in r("PSYNC", "?", -1)
         assert download(server.port).startswith(b"REDIS")
-    builds_cluster()  # A node without rows cannot be a follower.
-    with Server(memory_only="yes") as server, Replica(server.port, "rdb-only", 1) as replica:
-        replica.client.send("SYNC")
-        assert b"memory-only" in replica.line()
 
 
 def test_wrong_requests_get_errors(r):

@@ -15,7 +15,7 @@ from following import (ID, OFFER, CrossWrites, FakeMaster, catch_up, check_copy,
                        wait_for_link, wait_for_problem)
 from observing import wait_for_finding, wait_for_health
 from options import OPTIONS
-from quoin import E, Server, StartFailed, ask, asks, builds_cluster, free_port, same, wait_for
+from quoin import E, Server, ask, asks, builds_cluster, free_port, same, wait_for
 from references import debian_redis, newest, references
 from resp import Client, encode
 
@@ -543,13 +543,6 @@ def test_replicaof_is_refused_if_it_cannot_work():
         assert b"not allowed inside MULTI" in r("EXEC")[0]
         asks(r, ("ACL SETUSER ann on nopass +@all -@dangerous", "OK"), ("AUTH ann x", "OK"),
              ("REPLICAOF localhost 1", E("NOPERM…")))
-    with quoin(memory_only="yes") as server:
-        ask(server.client(), "REPLICAOF localhost 1", E("ERR a server with memory-only yes…"))
-    try:
-        quoin(memory_only="yes", replicaof=("localhost", 1)).delete()
-        assert False, "the server has started"
-    except StartFailed as failure:
-        assert "replicaof: a server with memory-only yes" in failure.output
 
 
 def test_the_directive_is_used_only_once():

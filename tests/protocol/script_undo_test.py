@@ -154,24 +154,15 @@ def test_the_zeros_that_a_script_adds_to_strings_have_a_limit(r):
     ask(r, ["EVAL", loop % "'setbit', 'k', 8e5, 1", *keys, 10000], None)
 
 
-@pytest.mark.single_node("The memory-only mode")
-def test_the_memory_only_mode_undoes_nothing():
-    with Server(memory_only="yes", shards=16, cluster_enabled="yes",
-                busy_reply_threshold=20) as server, server.client() as r, server.client() as s:
-        for first, value in (("", None), ("redis.call('set', 'a', 'kept') ", b"kept")):
-            found = r("EVAL", first + "redis.call('mset', '{a}2', 1, 'b', 1)", 1, "a")
-            assert found.startswith(CROSSSLOT.encode()), found
-            ask(r, "MGET a {a}2", [value, None])
-        s.pipeline(["MULTI"], ["SET", "a", 1], ["EVAL", "while true do end", 1, "a"], ["INCR", "a"])
-        s.send("EXEC")
-        wait_until_busy(r, "a")
-        ask(r, "SCRIPT KILL", "OK")
-        replies = s.read()
-        assert replies[::2] == [b"OK", 2] and b"Script killed" in replies[1], replies
+def test_the_memory_only_mode_undoes_a_killed_script():
+    with Server(memory_only="yes", busy_reply_threshold=20) as server, server.client() as r, \
+            server.client() as s:
+        ask(r, "SET a kept", "OK")
         s.send("EVAL", WRITES_FOR_EVER, 1, "a")
         wait_until_busy(r, "a")
-        assert r("SCRIPT", "KILL").startswith(b"UNKILLABLE ")
-        server.kill()
+        ask(r, "SCRIPT KILL", "OK")
+        assert b"Script killed" in s.read()
+        ask(r, "GET a", b"kept")
 
 
 # --- Clusters ------------------------------------------------------------------------------------

@@ -372,6 +372,9 @@ def test_access_can_be_revoked_while_the_disk_is_full(shards):
         clients[0]("ACCESSKEY", "CREATE", "b", "K" * 20, "s" * 40)
         for client in clients:
             ask(client, "CONFIG SET disk-reserve 1000000gb", "OK")
+        # Leaderships move to a node that has not checked its disk yet.
+        wait_for(lambda: all(b"writes_refused:1" in client("INFO") for client in clients),
+                 what="a refusal on each node")
         for client in clients:
             wait_for(lambda: client("SCRIPT", "LOAD", f"return {time.monotonic()}")
                      .startswith(b"MISCONF"), what="refused writes")

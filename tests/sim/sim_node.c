@@ -140,7 +140,8 @@ static const struct named_scenario {
 } scenarios[] = {{"copies", copies_run},
                  {"outages", outages_run},
                  {"backups", backups_run},
-                 {"import", import_run}};
+                 {"import", import_run},
+                 {"cache", cache_run}};
 
 /* Returns the scenario whose name is followed by `end` in the text, or NULL. */
 static const struct named_scenario *find_scenario(const char *text, char end)

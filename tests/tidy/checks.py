@@ -175,6 +175,9 @@ DURABLE_CALL = re.compile(
     r"\bops->(?:sync|sync_dir|rename|remove|allocate|write|make_dir|destroy|push_out)\s*\("
     r"|\b(?:wal_put_(?:mark|base|reset|hard_state)|identity_write|lock_take)\s*\(")
 DURABLE_HELPERS = {"src/raft/wal/writer.c": ["sync_file", "sync_dir"]}
+# The nodes of the crash matrix have no journal. twin_file_test.c and `sim_node --cache` crash it.
+OUTSIDE_THE_MATRIX = {"src/raft/wal/twin_file.c": ["sync_and_read", "overwrite", "write_next_copy"],
+                      "src/raft/wal/wal.c": ["wal_make_volatile"]}
 
 
 def closing(code, opened):
@@ -192,7 +195,7 @@ def durable_calls_are_steps(tree):
     for path in tree.c_paths("src/"):
         helpers = DURABLE_HELPERS.get(path, [])
         for function in tree.source(path).functions():
-            if function.name in helpers:
+            if function.name in helpers + OUTSIDE_THE_MATRIX.get(path, []):
                 continue
             steps = [(match.start(), closing(function.body, match.end() - 1))
                      for match in re.finditer(r"\bDURABLE_STEP(?:_VOID)?\(", function.body)]

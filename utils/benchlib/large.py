@@ -14,6 +14,7 @@ from resp import Error
 
 from .base import (MIB, QUICK, ROUNDS, is_wanted, keep, ratio_text, sample, say, say_headings,
                    say_row, send_all, server)
+from .forward import Writer
 from .nodes import QuoinNodes
 from .warm import find_successor
 
@@ -191,6 +192,30 @@ def cluster_rows():
                 *(ratio_text(*map(list, zip(*times[kind]))) for times in (on_replica, on_leader)))
 
 
+def after_lowering(kind, text):
+    """Returns the ms of the command, and the longest wait of a client that writes another key."""
+    count = COUNT // 10
+    with server("quoin") as one, one.client() as client:
+        fill(one, kind, "large", count)
+        writer = Writer(one.port)
+        wait_for(lambda: writer.done_at, what="a write")
+        client("CONFIG", "SET", "maxmemory", count * ELEMENT // 4)
+        took_us = timed_us(client, text, "large", count)
+        done = len(writer.done_at)
+        wait_for(lambda: len(writer.done_at) > done, what="a later write")
+        writer.is_to_stop = True
+        writer.join()
+    return took_us / 1000, 1000 * max(b - a for a, b in zip(writer.done_at, writer.done_at[1:]))
+
+
+def lowered_rows():
+    say(f"\nA value of {COUNT // 10:,} elements is in memory, until maxmemory is lowered to a "
+        "quarter of its bytes.\n")
+    say_headings("first command", "ms", "longest wait of another client, ms")
+    for kind, texts in COMMANDS.items():
+        say_row(texts[0].split()[0], *(f"{ms:,.0f}" for ms in after_lowering(kind, texts[0])))
+
+
 def large():
     say("\n### One value of twenty times the memory (Quoin only)\n")
     say(f"The value has {COUNT:,} elements of {ELEMENT} bytes, and maxmemory is {MEMORY / MIB:.3g} "
@@ -218,5 +243,7 @@ def large():
                  "rest to bound", "peak MB")
     for cells in memories:
         say_row(*cells)
+    if is_wanted("maxmemory lowered"):
+        lowered_rows()
     if is_wanted("in a cluster"):
         cluster_rows()

@@ -108,6 +108,7 @@ def setups():
         works = single_and_pipelined(["set", "get"], f"-d {size} {KEYS}")
         fill = works["SET, pipeline of 16"], fills
         rows(f"appendfsync no, 3 nodes, {size} B", works, fill, 3, "no", **LRU)
+        rows(f"memory-only, 3 nodes, {size} B", works, fill, 3, "no", memory_only="yes", **LRU)
         rows(f"memory-only, 1 node, {size} B", works, fill, 1, "no", memory_only="yes", **LRU)
         rows(f"appendfsync no, 1 node, {size} B", works, fill, 1, "no", **LRU)
     fill = f"-t set -P 16 {KEYS}", 1_000_000

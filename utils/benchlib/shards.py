@@ -182,6 +182,23 @@ def requests_over_shards():
         cut_row(nodes, one)
 
 
+def pipelines():
+    say_table(f"Pipelines over {SHARDS} shards",
+              "Three nodes run with the default settings. Clients send pipelines of 100 SETs to "
+              "the leader of the first shard.", "1 shard", f"{SHARDS} shards")
+    rows = [row for row in [("pipelines of one client", "≥ 0.3", f"-c 1 {RANDOM}"),
+                            ("pipelines of 50 clients", "", f"-c 50 {RANDOM}"),
+                            ("pipelines of 50 clients on 100 keys", "", "-c 50 -r 100")]
+            if is_wanted(row[0])]
+    if not rows:
+        return
+    with cluster(1) as one, cluster(SHARDS) as many:
+        for what, target, text in rows:
+            first, second = (sampler(nodes.leader(), f"-t set -P 100 {text}", 10_000)
+                             for nodes in (one, many))
+            compare_row(what, "keys /s", target, lambda: first().rate, lambda: second().rate)
+
+
 # --- Job queues. Each class starts the programs of a library, and counts the completed jobs. ------
 # `group` is the text that the default key groups hash for the keys of the queue.
 
@@ -314,4 +331,5 @@ def job_queues():
 def shards():
     processor_time()
     requests_over_shards()
+    pipelines()
     job_queues()

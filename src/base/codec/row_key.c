@@ -284,3 +284,10 @@ bool row_value_is_string(struct bytes value)
     const uint8_t string = 1; /* the type in FORMAT.md */
     return value.size > 0 && value.data[0] == string;
 }
+
+bool row_value_has_short_head(struct bytes value)
+{
+    if (value.size < 2 || (value.data[1] & ROW_VALUE_HAS_OBJECT) != 0)
+        return false;
+    return row_value_is_string(value) || (value.data[1] & ROW_VALUE_HAS_SUMMARY) != 0;
+}

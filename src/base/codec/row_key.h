@@ -110,13 +110,14 @@ static inline uint64_t row_key_order(const struct row_key *key)
     return (uint64_t)key->slot << 48 | key->hash;
 }
 
-/* Flags in the value of a K row. Every such value begins with type, flags, [expire], [object], and
- * ends with [index], [size] (FORMAT.md). */
+/* Flags in the value of a K row. Every such value begins with type, flags, [expire], [summary],
+ * [object], and ends with [index], [size] (FORMAT.md). */
 enum {
     ROW_VALUE_HAS_EXPIRE = 0x01,
     ROW_VALUE_HAS_OBJECT = 0x02,
     ROW_VALUE_HAS_SIZE = 0x04,
     ROW_VALUE_HAS_INDEX = 0x08,
+    ROW_VALUE_HAS_SUMMARY = 0x10,
 };
 
 /* Reads the object id from the value of a K row; *object is 0 if the value has none. Returns false
@@ -128,3 +129,7 @@ uint64_t row_value_index_id(struct bytes value);
 
 /* True if this is the value of a K row of a string, or its head (KV_HEAD_SIZE). */
 bool row_value_is_string(struct bytes value);
+
+/* True if the first KV_HEAD_SIZE bytes of this value of a K row have all that scans and sweeps
+ * need: the type, the size, and the only expiry. These bytes suffice as the argument. */
+bool row_value_has_short_head(struct bytes value);

@@ -22,8 +22,6 @@ enum {
     FLUSHES_PER_MEMORY_MIN = 64,
     FLUSH_BYTES_SMALL = 32 << 20,
     FLUSH_BYTES_MIN = 4 << 20,
-    /* With memory-only, a flush only frees log entries, which have hardly any bytes. */
-    FLUSH_BYTES_MEMORY_ONLY = 64 << 10,
 };
 
 void config_init(struct config *config)
@@ -226,8 +224,13 @@ static enum config_err parse_directives(const struct config *config, struct conf
      * old values. */
     config_copy_directives(changed, config, pairs, pair_count);
     changed->maxclients = config->maxclients;
-    for (size_t i = 0; i < pair_count && err == CONFIG_OK; i++)
-        err = set_directive(changed, pairs[2 * i], pairs[2 * i + 1], error);
+    for (size_t i = 0; i < pair_count && err == CONFIG_OK; i++) {
+        struct bytes name = pairs[2 * i], value = pairs[2 * i + 1];
+        if (config->memory_only && bytes_is_word(name, "appendonly") && bytes_is_word(value, "yes"))
+            return refuse_directive(error, name,
+                                    "a server with memory-only writes no keys to disk");
+        err = set_directive(changed, name, value, error);
+    }
     return err == CONFIG_OK ? check_maxclients(config, changed, error) : err;
 }
 
@@ -312,8 +315,6 @@ uint64_t config_segment_size(const struct config *config, uint64_t disk_size)
 uint64_t config_flush_bytes(const struct config *config, uint64_t disk_size, uint64_t memory_max)
 {
     ASSERT(memory_max > 0);
-    if (config->memory_only)
-        return FLUSH_BYTES_MEMORY_ONLY;
     uint64_t size = limit_to_disk_share(config->flush_bytes, disk_size, FLUSHES_PER_DISK_MIN);
     uint64_t share = memory_max / FLUSHES_PER_MEMORY_MIN;
     uint64_t least = max(min(2 * share, FLUSH_BYTES_SMALL), FLUSH_BYTES_MIN);

@@ -219,8 +219,9 @@ struct config {
     bool import_skip_unsupported;
 
     /* durability */
-    bool memory_only; /* no log and no LevelDB: a restart begins empty */
-    int appendfsync;  /* enum config_appendfsync */
+    bool memory_only; /* The log and the rows are in memory (raft/EPOCHS.md). */
+    int64_t memory_loss_timeout_s;
+    int appendfsync; /* enum config_appendfsync */
     int64_t shards;
     struct config_list key_groups; /* "none", or (prefix words)*; empty: the default */
     struct config_list save;       /* (seconds changes)* */

@@ -422,7 +422,9 @@ static const struct config_directive table[] = {
          "an import from Redis leaves out what this server cannot store or execute"),
 
     BOOL("memory-only", FIXED, memory_only, "no",
-         "write no data to disk: all data is lost when the server ends"),
+         "write no keys to disk: they are lost when a majority of the nodes ends"),
+    INT("memory-loss-timeout", NODE, memory_loss_timeout_s, 0, 86400, "20",
+        "seconds after which a memory-only cluster gives up the data of silent nodes; 0: never"),
     CHOICE("appendfsync", NODE, appendfsync, appendfsync_choices, "always",
            "when the log is synced to disk"),
     INT("shards", FIXED, shards, 1, 1024, "1",

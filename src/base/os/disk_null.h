@@ -1,4 +1,4 @@
-/* A file system in memory that keeps only the names of its files, for the memory-only mode. Every
+/* A file system in memory that keeps only the names of its files. Every
  * change succeeds, and its bytes are dropped. All files read as empty, and directories have no
  * entries. */
 #pragma once

@@ -302,7 +302,19 @@
     /* A new leader does not notice that a failing command is a part of a transaction. */          \
     X(import_forgets_divided_transactions)                                                         \
     /* A request over several shards reads a shard whose data a full sync has deleted. */          \
-    X(import_shows_incomplete_shards)
+    X(import_shows_incomplete_shards)                                                              \
+    /* L18: A restarted node of a cache votes by the log of its journal. */                        \
+    X(cache_votes_without_memory)                                                                  \
+    /* L18: Its snapshot may lack entries that it had acknowledged. */                             \
+    X(cache_refills_from_old_snapshots)                                                            \
+    /* L18: A voter that does not answer a poll counts as restarted at once. */                    \
+    X(cache_gives_up_silent_nodes)                                                                 \
+    /* L18: A node takes its data into the next epoch. */                                          \
+    X(cache_survivors_keep_their_data)                                                             \
+    /* L18: A change of a user is acknowledged before the journal has it. */                       \
+    X(cache_syncs_no_users)                                                                        \
+    /* L18: The journal does not get the users of a snapshot. */                                   \
+    X(cache_snapshots_store_no_users)
 
 /* The crash matrix must detect these bugs of the archive. */
 #define NODE_ARCHIVE_MUTANTS_LIST(X)                                                               \

@@ -277,7 +277,7 @@ static struct object *use_paged_value(struct call *c, struct object *object, boo
     if (!needs_value && !(has_expired && expires_elements_for_head(c, object)))
         return object;
     bool may_edit = has_expired || (c->command->flags & CMD_WRITE) != 0;
-    if (may_edit && c->env->context == NULL && !cache->is_only_copy) {
+    if (may_edit && c->env->context == NULL && !cache->is_scratch) {
         ASSERT(c->changes == 0);
         call_fail_pages(c, CALL_PAGES_NEED_FIBER);
     } else if (has_expired) {
@@ -482,7 +482,7 @@ static void charge_change(struct call *c)
 {
     uint64_t cost = cache_take_change_cost(c->shard.cache);
     uint64_t max = c->env->limits.request_memory_max;
-    c->budget.used += c->shard.cache->is_only_copy ? 0 : cost;
+    c->budget.used += c->shard.cache->is_scratch ? 0 : cost;
     if (c->env->change_size_max != 0)
         c->env->turn_cost += cost;
     if (c->env->context == NULL)

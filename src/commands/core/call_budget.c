@@ -43,8 +43,8 @@ bool call_check_result(struct call *c, const struct value *result)
 
 uint64_t call_removals_max(const struct call *c)
 {
-    return c->shard.cache->is_only_copy ? UINT64_MAX
-                                        : call_memory_left(c) / change_cost_of_elements(0, 1);
+    return c->shard.cache->is_scratch ? UINT64_MAX
+                                      : call_memory_left(c) / change_cost_of_elements(0, 1);
 }
 
 bool call_check_removals(struct call *c, uint64_t count, uint64_t total)

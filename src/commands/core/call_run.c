@@ -66,11 +66,11 @@ static inline void run_function(struct call *c)
         call_end_page_use(c);
 }
 
-/* In the memory-only mode, no change can be undone. */
+/* In a scratch cache, no change can be undone. */
 static bool can_end_without_effect(const struct call *c)
 {
     return c->changes == 0 ||
-           (c->env->context != NULL && (c->shard.cache == NULL || !c->shard.cache->is_only_copy));
+           (c->env->context != NULL && (c->shard.cache == NULL || !c->shard.cache->is_scratch));
 }
 
 void call_check_reply(struct call *c, size_t reply_begin)

@@ -278,6 +278,9 @@ static inline bool command_has_trait(const struct command *command, uint32_t tra
     return (command->traits & traits) != 0;
 }
 
+/* Why a node without files refuses the commands of services. */
+#define COMMAND_NEEDS_DURABILITY "this command promises durability, and memory-only is yes"
+
 static inline bool command_is_service(const struct command *command)
 {
     return command->service != NULL;

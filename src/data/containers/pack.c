@@ -12,6 +12,7 @@
 
 #include "base/util/endian.h"
 #include "base/util/hash.h"
+#include "base/util/hash.h"
 #include "base/util/mem.h"
 #include "base/util/number.h"
 

@@ -50,7 +50,8 @@ void cache_set_shard(struct object_cache *cache, struct cache_shard shard)
     cache->first_slot = shard.first_slot;
     cache->last_slot = shard.last_slot;
     cache->released = shard.applied_index;
-    cache->is_only_copy = shard.is_memory_only;
+    cache->is_scratch = shard.is_scratch;
+    cache->has_rows_in_memory = shard.has_rows_in_memory;
 }
 
 void cache_free(struct object_cache *cache)

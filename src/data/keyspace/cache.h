@@ -20,10 +20,7 @@
  * the key is cold.
  *
  * An object may move in memory whenever it changes: functions that change objects return the new
- * address.
- *
- * In the memory-only mode (cache.is_only_copy) there are no rows of keys, so L7 does not apply: the
- * objects are the only copy of the data. */
+ * address. */
 #pragma once
 
 #include "base/codec/rows.h"
@@ -47,14 +44,6 @@ enum { CACHE_GARBAGE_SIZE = 1 << 20 };
 /* Name of the M row that contains the keyspace id of each database. */
 #define CACHE_MAP_NAME BYTES_LITERAL("databases")
 
-/* Finds expired objects without T rows, in passes over the table. The times are those of
- * cache_earliest_expiry_ms; 0: none. */
-struct keyspace_expiry {
-    int64_t due_ms;      /* no object expires before this time */
-    int64_t next_due_ms; /* the same for the time after this pass; contains what was found so far */
-    uint64_t cursor;     /* position of the pass in the table; 0: no pass has begun */
-};
-
 /* The content of a database between two flushes. Each flush gives the database a new keyspace
  * id. */
 struct keyspace {
@@ -66,7 +55,7 @@ struct keyspace {
     bool counts_changed; /* the open entry must write the N row with the counts */
     int64_t keys;        /* number of existing keys, including changes of the open entry */
     int64_t expiring;    /* number of existing keys with an expiry */
-    /* Bytes of all existing keys and values, in memory or not (cache_recorded_size). The changes of
+    /* Bytes of all existing keys and values, in memory or not (cache_counted_size). The changes of
      * the open entry are not included. */
     int64_t size;
     int64_t keys_applied; /* number of existing keys as of the applied index */
@@ -75,10 +64,9 @@ struct keyspace {
     bool has_restored_counts; /* `keys` and `expiring` come from an N row, which may be wrong */
     uint64_t unapplied_from;  /* no ring slot before this position refers to this keyspace */
     uint64_t memory;          /* bytes of its objects; the table and the filter are not included */
-    struct keyspace_expiry expiry; /* only with cache.is_only_copy */
-    struct key_filter filter;      /* contains the hashes of its applied K rows */
-    struct paged_values *paged;    /* its paged values in memory; NULL: it never had one */
-    struct keyspace *next;         /* next keyspace in cache->garbage */
+    struct key_filter filter; /* contains the hashes of its applied K rows */
+    struct paged_values *paged; /* its paged values in memory; NULL: it never had one */
+    struct keyspace *next;      /* next keyspace in cache->garbage */
 };
 
 static inline bool keyspace_is_internal(const struct keyspace *keyspace)
@@ -109,7 +97,7 @@ struct cache_slot {
     uint64_t index; /* index of the entry that changed the object */
     /* The result of cache_earliest_expiry_ms before this entry; 0: the key had no T row. */
     int64_t logged_due_ms;
-    uint64_t logged_size; /* result of cache_recorded_size before this entry */
+    uint64_t logged_size; /* result of cache_counted_size before this entry */
     uint32_t access;      /* object.access, whose place has the position of this slot meanwhile */
 };
 
@@ -208,11 +196,8 @@ struct object_cache {
     const struct slot_rules *slot_rules; /* of the cluster, for slot_of_key; may be NULL */
     uint16_t first_slot, last_slot;      /* the cluster slots of this shard; initially all slots */
     bool is_replica;                     /* this node is not the leader of the shard */
-    /* The objects are the only copy of the data (directive memory-only). Entries contain only M
-     * rows, and no object may be dropped. */
-    bool is_only_copy;
-    /* With is_only_copy: entries also name the changed keys, because clients track them. */
-    bool names_changed_keys; /* with is_only_copy: entries name them, because clients track them */
+    bool is_scratch, has_rows_in_memory; /* see struct cache_shard */
+    bool drops_applied_strings;          /* see cache_drop_applied_strings */
     uint64_t hash_seed;
     uint64_t last_object_id; /* term << 40 | the number of object ids assigned in this term */
     uint32_t clock;          /* current time in units of 2^16 µs, for object.access (use.h) */
@@ -235,7 +220,10 @@ struct cache_shard {
     const struct slot_rules *slot_rules; /* borrowed */
     uint16_t first_slot, last_slot;
     uint64_t applied_index;
-    bool is_memory_only;
+    /* The objects are copies for one command. They never get rows, and no change is undone. */
+    bool is_scratch;
+    /* keyspace.size then counts the memory of the rows (cache_counted_size). */
+    bool has_rows_in_memory;
 };
 /* To be called once, after cache_new. Without this call, the object cache has all slots, and an
  * empty log. */
@@ -321,28 +309,6 @@ uint64_t cache_object_change_index(const struct object_cache *cache,
  * newest entry whose changes are in memory. Returns 0 if all entries are applied. */
 uint64_t cache_last_change_index(const struct object_cache *cache);
 
-/* ---- expiry in the memory-only mode ---- */
-
-/* True if the next objects of a pass must be examined. */
-static inline bool keyspace_may_have_expired(const struct keyspace *keyspace, int64_t now_ms)
-{
-    return keyspace->expiry.due_ms != 0 && keyspace->expiry.due_ms <= now_ms;
-}
-
-static inline void keyspace_note_due_time(struct keyspace *keyspace, int64_t due_ms)
-{
-    struct keyspace_expiry *expiry = &keyspace->expiry;
-    if (due_ms != 0 && (expiry->next_due_ms == 0 || due_ms < expiry->next_due_ms))
-        expiry->next_due_ms = due_ms;
-    if (due_ms != 0 && (expiry->due_ms == 0 || due_ms < expiry->due_ms))
-        expiry->due_ms = due_ms;
-}
-
-static inline void keyspace_end_expiry_pass(struct keyspace *keyspace)
-{
-    keyspace->expiry = (struct keyspace_expiry){.due_ms = keyspace->expiry.next_due_ms};
-}
-
 /* ---- the open entry ---- */
 
 /* Opens an entry, which collects the following changes. `index` is the log index that the entry
@@ -360,7 +326,7 @@ void cache_close_entry(struct object_cache *cache, struct buf *rows);
 void cache_limit_descriptions(struct object_cache *cache, uint64_t cost_max);
 
 /* Sets whether entries get a C row (base/codec/changes.h). Its commands count in open_size.
- * REQUIRES: no entry is open, and not is_only_copy. */
+ * REQUIRES: no entry is open. */
 void cache_set_change_stream(struct object_cache *cache, bool is_on);
 
 static inline bool cache_has_change_stream(const struct object_cache *cache)
@@ -472,7 +438,7 @@ void cache_swap_databases(struct object_cache *cache, int a, int b);
 /* Marks the present end of the open entry, so that the changes before it can later become an entry
  * of their own. Until cache_clear_savepoint or cache_close_earlier_changes, the entry must not be
  * closed, and databases and the catalog must not change. REQUIRES: cache_may_set_savepoint, which
- * is false if the entry has changed databases or the catalog; not is_only_copy. O(1). */
+ * is false if the entry has changed databases or the catalog. O(1). */
 bool cache_may_set_savepoint(const struct object_cache *cache);
 void cache_set_savepoint(struct object_cache *cache);
 void cache_clear_savepoint(struct object_cache *cache); /* legal without a savepoint */
@@ -490,7 +456,7 @@ bool cache_has_earlier_changes(const struct object_cache *cache);
 void cache_close_earlier_changes(struct object_cache *cache, struct buf *rows);
 
 /* Drops the changes of the open entry and closes it. REQUIRES: all other entries are applied, no
- * load is active, and not is_only_copy. */
+ * load is active. */
 void cache_undo_open_entry(struct object_cache *cache);
 
 /* ---- following the log ---- */
@@ -505,6 +471,13 @@ void cache_handle_own_applied_entry(struct object_cache *cache, uint64_t index, 
  * removed, their objects cannot leave memory; nothing else depends on them. */
 void cache_release_applied_changes(struct object_cache *cache);
 bool cache_has_applied_changes(const struct object_cache *cache);
+/* While this is on, inline strings are paged out as soon as their changes are applied. They are
+ * still in the processor's cache then, whereas a later search for objects to page out is slow.
+ * REQUIRES: nobody has a pointer to an object meanwhile. */
+static inline void cache_drop_applied_strings(struct object_cache *cache, bool is_on)
+{
+    cache->drops_applied_strings = is_on;
+}
 
 /* Lets a follower keep the objects of changed keys, and create those of new keys (cache_mirror.c).
  * The caller sets `room`, and may use one struct for several shards. */
@@ -581,6 +554,11 @@ struct cache_body {
 struct object *cache_end_load(struct object_cache *cache, struct keyspace *keyspace,
                               struct object *object, bool has_row, struct bytes value,
                               struct cache_body body);
+
+/* Creates the object of a key that has none in memory, if `value`, its newest applied K row,
+ * contains all of it. Returns NULL if the key has element rows, or the row is damaged. */
+struct object *cache_load_inline_value(struct object_cache *cache, struct keyspace *keyspace,
+                                       uint64_t order, struct bytes key, struct bytes value);
 
 /* Creates the object of a key that has none in memory, so that the key can be deleted or
  * overwritten at once. Otherwise the caller must drop the object again.
@@ -670,13 +648,16 @@ uint64_t cache_memory(const struct object_cache *cache);
 /* Returns the part of cache_memory that the tokens of ONCE use. */
 uint64_t cache_token_memory(const struct object_cache *cache);
 
-/* Returns how many bytes the key and its value count in keyspace.size. The result depends only on
+/* Returns the bytes of the key and its value. The result depends only on
  * the K row of the key, so it is the same in each life of the server, and also if only the head of
  * the value is in memory. Returns 0 for a tombstone. */
 uint64_t cache_recorded_size(const struct object *object);
+/* Returns how many bytes the key counts in keyspace.size: its recorded size, and what its rows need
+ * in addition if they are in memory. */
+uint64_t cache_counted_size(const struct object_cache *cache, const struct object *object);
 
 /* Returns the bytes of all keys and values of the shard, in memory or not. Those of services are
- * included, and the tokens of ONCE are not. */
+ * included, and the tokens of ONCE only if the rows are in memory. */
 uint64_t cache_data_size(const struct object_cache *cache);
 
 /* Numbers of keys in all databases, without the internal keyspaces. */

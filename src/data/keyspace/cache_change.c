@@ -114,7 +114,7 @@ static inline struct cache_slot begin_slot(struct object_cache *cache, struct ke
         .keyspace = keyspace,
         .index = cache->open_index,
         .logged_due_ms = object->is_logged ? due_ms : 0,
-        .logged_size = cache_recorded_size(object),
+        .logged_size = cache_counted_size(cache, object),
     };
 }
 
@@ -381,7 +381,7 @@ static struct object *leave_key_row(struct object_cache *cache, struct keyspace 
                                     struct object *object)
 {
     size_t size = inline_size(object);
-    if (object->type == TYPE_STRING && size > STRING_EDITED_INLINE_MAX && !cache->is_only_copy) {
+    if (object->type == TYPE_STRING && size > STRING_EDITED_INLINE_MAX) {
         cache->open_size += (size / STRING_CHUNK_SIZE + 1) * CHUNK_ROW_OVERHEAD;
         return move_string_to_buffer(cache, keyspace, object);
     }

@@ -35,7 +35,7 @@ void cache_set_change_stream(struct object_cache *cache, bool is_on)
 {
     if (is_on == cache_has_change_stream(cache))
         return;
-    ASSERT(!is_on || (!cache->is_open && !cache->is_only_copy));
+    ASSERT(!is_on || !cache->is_open);
     cache_changes_free(cache->changes);
     cache->changes = is_on ? cache_changes_new() : NULL;
 }

@@ -224,7 +224,7 @@ static void encode_element_rows(struct object_cache *cache, struct cache_slot *s
 void cache_prepare_held(struct object_cache *cache, struct held_changes *held, struct buf *deltas,
                         struct buf *rows)
 {
-    ASSERT(cache->is_open && !cache_is_holding(cache) && !cache->is_only_copy);
+    ASSERT(cache->is_open && !cache_is_holding(cache));
     if (held->is_whole) {
         cache_encode_and_undo_open_entry(cache, rows);
         return;
@@ -234,7 +234,7 @@ void cache_prepare_held(struct object_cache *cache, struct held_changes *held, s
     for (size_t i = 0; i < count_objects(held); i++) {
         struct cache_slot *slot = &slot_at(cache, held, i)->slot;
         counts_of_database(held, slot->keyspace->database)->size +=
-            (int64_t)(cache_measure_object(slot->object) - slot->logged_size);
+            (int64_t)(cache_measure_object(cache, slot->object) - slot->logged_size);
         encode_element_rows(cache, slot, &held->rows);
     }
     buf_append(rows, buf_bytes(&held->rows));

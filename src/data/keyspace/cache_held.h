@@ -109,7 +109,7 @@ void cache_take_descriptions(struct object_cache *cache, struct buf *out);
 /* ---- a participant ends; the cache is not holding it, and changes need an open entry ---- */
 
 /* Drops the objects, which are loaded again from their rows (L7). REQUIRES: none of them is being
- * loaded (cache_is_loading_held). With is_only_copy, their keys are lost. */
+ * loaded (cache_is_loading_held). */
 void cache_drop_held(struct object_cache *cache, struct held_changes *held);
 bool cache_is_loading_held(const struct object_cache *cache, const struct held_changes *held);
 

@@ -144,8 +144,15 @@ void cache_append_element_rows(struct object_cache *cache, const struct cache_sl
 void cache_append_expiry_rows(const struct cache_slot *slot, struct buf *rows);
 void cache_append_key_row(const struct cache_slot *slot, struct buf *rows);
 
-/* Updates the size that the K row of a changed object will contain. Returns cache_recorded_size. */
-uint64_t cache_measure_object(struct object *object);
+/* REQUIRES: the object has no unapplied changes, and is not being loaded. */
+void cache_page_out_object(struct object_cache *cache, struct keyspace *keyspace,
+                           struct object *object);
+
+/* The memory of a row in fsm/memory/, without the name and the value that it contains. */
+enum { CACHE_ROW_MEMORY = 24 };
+
+/* Updates the size that the K row of a changed object will contain. Returns cache_counted_size. */
+uint64_t cache_measure_object(const struct object_cache *cache, struct object *object);
 /* Adds the difference between `size` and slot->logged_size to the size of the keyspace. */
 void cache_record_size(const struct cache_slot *slot, uint64_t size);
 
@@ -179,6 +186,9 @@ struct value *cache_decode_value(const struct object_cache *cache, const struct 
 struct object *cache_fill_from_head(struct object_cache *cache, struct keyspace *keyspace,
                                     struct object *object, const struct head *head,
                                     struct cache_body body);
+/* Creates an empty object that cache_fill_from_head need not move. */
+struct object *cache_object_new_for_head(struct keyspace *keyspace, uint64_t order,
+                                         struct bytes key, const struct head *head);
 
 /* Gives a value to an object that has none. tail: the value, or a pointer to it. */
 struct object *cache_set_encoded_value(struct object_cache *cache, struct keyspace *keyspace,
@@ -250,3 +260,8 @@ void cache_append_page_rows(struct object_cache *cache, struct value *value, str
 
 /* Returns about how much memory all elements would need, whichever pages are in memory. */
 uint64_t cache_paged_value_size(const struct value *value);
+
+/* Ranks the key among the cold ones: when it leaves memory, or when it changes if only changes
+ * count as uses. */
+void cache_record_cold_use(struct object_cache *cache, const struct keyspace *keyspace,
+                           struct object *object);

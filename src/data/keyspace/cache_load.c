@@ -9,6 +9,25 @@
 #include "data/keyspace/head_row.h"
 #include "data/registry/types.h"
 
+static void restore_access(struct object_cache *cache, struct object *object)
+{
+    bool is_known = cache->cold_uses != NULL && use_is_counted(&cache->policy);
+    uint8_t counter =
+        is_known ? cold_uses_counter(cache->cold_uses, object->order) : USE_COUNTER_FIRST;
+    cache_set_access(cache, object, use_with_counter(&cache->policy, cache->clock, counter));
+}
+
+struct object *cache_object_new_for_head(struct keyspace *keyspace, uint64_t order,
+                                         struct bytes key, const struct head *head)
+{
+    bool has_expire = head->expire_ms != 0;
+    size_t tail_size = sizeof(struct sized_tail);
+    if (head->type == TYPE_STRING && head->object_id == 0)
+        tail_size = cache_choose_string_layout(key.size, head->inlined, has_expire).tail_size;
+    return cache_object_new(keyspace, order, key,
+                            cache_object_size(key.size, has_expire, tail_size));
+}
+
 struct object *cache_begin_load(struct object_cache *cache, struct keyspace *keyspace,
                                 uint64_t order, struct bytes key, struct object *object)
 {
@@ -21,9 +40,7 @@ struct object *cache_begin_load(struct object_cache *cache, struct keyspace *key
         object->state = OBJECT_LOADING_BODY;
     }
     object->is_stale = 0;
-    uint8_t counter =
-        cache->cold_uses == NULL ? USE_COUNTER_FIRST : cold_uses_counter(cache->cold_uses, order);
-    cache_set_access(cache, object, use_with_counter(&cache->policy, cache->clock, counter));
+    restore_access(cache, object);
     return object;
 }
 
@@ -122,6 +139,20 @@ struct object *cache_end_load(struct object_cache *cache, struct keyspace *keysp
     return cache_fill_from_head(cache, keyspace, object, &head, body);
 }
 
+struct object *cache_load_inline_value(struct object_cache *cache, struct keyspace *keyspace,
+                                       uint64_t order, struct bytes key, struct bytes value)
+{
+    struct head head;
+    struct cache_body body = {0};
+    if (!head_row_decode(value, &head) || head.object_id != 0 ||
+        (head.type != TYPE_STRING && (body.value = cache_decode_value(cache, &head)) == NULL))
+        return NULL;
+    struct object *object = cache_object_new_for_head(keyspace, order, key, &head);
+    restore_access(cache, object);
+    object->is_logged = 1;
+    return cache_fill_from_head(cache, keyspace, object, &head, body);
+}
+
 /* Fills a placeholder for a string of which only the head was read. Returns NULL if the head is
  * damaged: it comes from the disk (L11). */
 static struct object *fill_string_head(struct object_cache *cache, struct keyspace *keyspace,
@@ -147,11 +178,15 @@ struct object *cache_load_victim(struct object_cache *cache, struct keyspace *ke
     ASSERT(!cache->is_replica);
     if (value_size < value.size)
         return NULL;
+    struct object *object = value_size == value.size
+                                ? cache_load_inline_value(cache, keyspace, order, key, value)
+                                : NULL;
+    if (object != NULL)
+        return object;
     struct object *placeholder = cache_begin_load(cache, keyspace, order, key, NULL);
-    struct object *object =
-        value_size == value.size
-            ? cache_end_load(cache, keyspace, placeholder, true, value, (struct cache_body){0})
-            : fill_string_head(cache, keyspace, placeholder, value, value_size);
+    object = value_size == value.size
+                 ? cache_end_load(cache, keyspace, placeholder, true, value, (struct cache_body){0})
+                 : fill_string_head(cache, keyspace, placeholder, value, value_size);
     if (object == NULL)
         cache_cancel_load(cache, keyspace, placeholder);
     return object;

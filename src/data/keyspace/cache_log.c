@@ -143,38 +143,25 @@ void cache_append_key_row(const struct cache_slot *slot, struct buf *rows)
         append_naming_row(slot, rows);
 }
 
-/* Closes an entry in the memory-only mode, in which changes of keys have no rows. Records the times
- * of expiry, because there are no T rows either. */
-static void close_entry_without_rows(struct object_cache *cache, struct buf *rows)
+static uint64_t measure_value(const struct object_cache *cache, const struct value *value)
 {
-    ASSERT(cache->is_only_copy);
-    buf_clear(&cache->open_rows); /* G rows of flushed databases */
-    for (uint64_t at = cache->open_from; at < cache->tail; at++) {
-        const struct cache_slot *slot = &cache->ring[at & cache->ring_mask];
-        if (slot->object == NULL)
-            continue;
-        if (slot->object->encoding == ENCODING_RAW)
-            forget_changed_chunks(slot->keyspace, object_tail_pointer(slot->object));
-        if (object_is_present(slot->object))
-            keyspace_note_due_time(slot->keyspace, cache_earliest_expiry_ms(slot->object));
-        if (cache->names_changed_keys)
-            append_naming_row(slot, rows);
-    }
-    cache->open_from = cache->tail;
-    cache->is_open = false;
+    if (value_is_paged(value))
+        return cache_paged_value_size(value);
+    bool counts_rows =
+        cache->has_rows_in_memory && (value->object_id != 0 || !type_fits_key_row(value));
+    return value_memory(value) + (counts_rows ? value->count * (uint64_t)CACHE_ROW_MEMORY : 0);
 }
 
-uint64_t cache_measure_object(struct object *object)
+uint64_t cache_measure_object(const struct object_cache *cache, struct object *object)
 {
     if (object->encoding == ENCODING_VALUE && object->state == OBJECT_LOADED) {
         const struct value *value = object_tail_pointer(object);
-        uint64_t size = value_is_paged(value) ? cache_paged_value_size(value) : value_memory(value);
-        uint64_t units = size / OBJECT_SIZE_UNIT;
+        uint64_t units = measure_value(cache, value) / OBJECT_SIZE_UNIT;
         const struct sized_tail tail =
             sized_tail_of(value, units < UINT32_MAX ? (uint32_t)units : UINT32_MAX);
         memcpy(object_tail(object), &tail, sizeof(tail));
     }
-    return cache_recorded_size(object);
+    return cache_counted_size(cache, object);
 }
 
 /* The size of the keyspace may come from a wrong N row, so it is kept above 0 (L11). */
@@ -203,7 +190,7 @@ void cache_close_entry(struct object_cache *cache, struct buf *rows)
     for (uint64_t at = cache->open_from; at < cache->tail; at++) {
         const struct cache_slot *slot = &cache->ring[at & cache->ring_mask];
         if (slot->object != NULL)
-            cache_record_size(slot, cache_measure_object(slot->object));
+            cache_record_size(slot, cache_measure_object(cache, slot->object));
     }
     if (cache_has_change_stream(cache))
         cache_append_changes_row(cache, rows);
@@ -211,10 +198,6 @@ void cache_close_entry(struct object_cache *cache, struct buf *rows)
         append_keyspace_ids(cache, rows);
     cache->map_changed = false;
     catalog_append_changes(cache->catalog, rows);
-    if (cache->is_only_copy) {
-        close_entry_without_rows(cache, rows);
-        return;
-    }
     CACHE_FOR_EACH(database, cache) {
         if (database->keyspace->counts_changed)
             append_key_counts(database->keyspace, rows);
@@ -234,6 +217,8 @@ void cache_close_entry(struct object_cache *cache, struct buf *rows)
             continue;
         cache_append_key_row(slot, rows);
         slot->object->is_logged = object_is_present(slot->object);
+        if (cache->policy.ignores_reads)
+            cache_record_cold_use(cache, slot->keyspace, slot->object);
     }
     cache->open_from = cache->tail;
     cache->is_open = false;
@@ -322,8 +307,7 @@ static void update_key_filter(struct object_cache *cache, const struct row *row)
 {
     ASSERT(row->key.size > 0);
     struct row_key key;
-    if (row->op == ROW_PUT || row->key.data[0] != ROW_KIND_KEY || cache->is_only_copy ||
-        !row_key_decode(row->key, &key))
+    if (row->op == ROW_PUT || row->key.data[0] != ROW_KIND_KEY || !row_key_decode(row->key, &key))
         return;
     struct keyspace *keyspace = cache_use_keyspace_of_row(cache, key.ksid);
     if (keyspace != NULL && !NODE_MUTANT(new_keys_miss_the_filter))
@@ -381,6 +365,9 @@ void cache_release_applied_changes(struct object_cache *cache)
         cache_leave_ring(slot);
         if (slot->object->state == OBJECT_ABSENT)
             cache_object_drop(cache, slot->keyspace, slot->object);
+        else if (cache->drops_applied_strings && slot->object->type == TYPE_STRING &&
+                 slot->object->encoding != ENCODING_RAW && slot->object->pins == 0)
+            cache_page_out_object(cache, slot->keyspace, slot->object);
     }
     shrink_ring(cache);
 }
@@ -666,7 +653,7 @@ static void drop_objects_in_ring(struct object_cache *cache)
 
 static void return_to_applied_state(struct object_cache *cache)
 {
-    ASSERT(!cache->is_replica && !cache->is_expiring && !cache->is_only_copy);
+    ASSERT(!cache->is_replica && !cache->is_expiring);
     cache_clear_savepoint(cache);
     drop_objects_in_ring(cache);
     cache->is_open = false;

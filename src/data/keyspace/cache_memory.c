@@ -3,6 +3,7 @@
  *
  * There is no LRU list, which would cost 16 bytes per object and a change for each read. Instead,
  * some random objects are compared, and the one that the policy needs least is chosen. */
+#include "base/util/mem.h"
 #include "base/util/prng.h"
 #include "data/keyspace/cache_internal.h"
 #include "data/keyspace/head_row.h"
@@ -14,7 +15,6 @@ enum {
     VICTIM_BATCH = 16,
     /* If few keys have an expiry, this many objects are examined to find some of them. */
     VICTIM_TRIES_MAX = 1024,
-    VICTIM_TRIES_WITHOUT_ROWS = 16,
     /* The search ends after this many samples in a row without an object that may be dropped. Then
      * nearly all objects are unapplied. */
     PAGE_OUT_MISSES_MAX = 64,
@@ -61,6 +61,22 @@ uint64_t cache_recorded_size(const struct object *object)
     return size + string_value(object, scratch).size;
 }
 
+/* The leaves of the rows have some free space, and a long string has an allocation of its own. */
+uint64_t cache_counted_size(const struct object_cache *cache, const struct object *object)
+{
+    enum { FREE_SHARE = 8, SEPARATE_MIN = 320 };
+    uint64_t size = cache_recorded_size(object);
+    if (!cache->has_rows_in_memory || size == 0)
+        return size;
+    if (object->has_expire)
+        size += CACHE_ROW_MEMORY + object_key_size(object); /* the T row */
+    size_t bytes = object->type == TYPE_STRING ? string_size(object) : 0;
+    if (bytes < SEPARATE_MIN)
+        return size + (size - HEAD_ROW_KEY_OVERHEAD) / FREE_SHARE;
+    return size + 2 * CACHE_ROW_MEMORY +
+           (bytes <= STRING_INLINE_MAX ? mem_size_class(bytes) - bytes : 0);
+}
+
 /* The size in N rows counts HEAD_ROW_KEY_OVERHEAD for each key. This number belongs to the format,
  * but is more than a key needs. A cache of short values would evict keys while it has memory. */
 static uint64_t data_size_of(const struct keyspace *keyspace)
@@ -74,7 +90,9 @@ uint64_t cache_data_size(const struct object_cache *cache)
 {
     uint64_t size = 0;
     CACHE_FOR_EACH(database, cache)
-        size += database->number == KEYSPACE_TOKENS ? 0 : data_size_of(database->keyspace);
+        size += database->number == KEYSPACE_TOKENS && !cache->has_rows_in_memory
+                    ? 0
+                    : data_size_of(database->keyspace);
     return size;
 }
 
@@ -117,21 +135,21 @@ struct cache_filters cache_filter_statistics(const struct object_cache *cache)
 }
 
 /* True if the object can be loaded again from its rows: it has no changes that are not applied, and
- * it is not being loaded now. In the memory-only mode there are no rows. */
-static bool can_reload_object(const struct object_cache *cache, const struct object *object)
+ * it is not being loaded now. */
+static bool can_reload_object(const struct object *object)
 {
-    return !cache->is_only_copy && !object->is_unapplied && object->state != OBJECT_LOADING &&
+    return !object->is_unapplied && object->state != OBJECT_LOADING &&
            object->state != OBJECT_LOADING_BODY;
 }
 
-static bool may_drop_object(const struct object_cache *cache, const struct object *object)
+static bool may_drop_object(const struct object *object)
 {
-    return can_reload_object(cache, object) && object->pins == 0;
+    return can_reload_object(object) && object->pins == 0;
 }
 
-static bool may_page_out_object(const struct object_cache *cache, const struct object *object)
+static bool may_page_out_object(const struct object *object)
 {
-    return may_drop_object(cache, object) &&
+    return may_drop_object(object) &&
            (cache_paged_of(object) == NULL ||
             paged_page_count(cache_paged_of(object)) <= PAGE_OUT_PAGES_MAX);
 }
@@ -165,20 +183,27 @@ static uint64_t removal_score(const struct object_cache *cache, const struct obj
 
 /* Drops an object to save memory. The keyspace is then not complete in memory, unless the object
  * was a tombstone. */
-static void page_out_object(struct object_cache *cache, struct keyspace *keyspace,
-                            struct object *object)
+void cache_page_out_object(struct object_cache *cache, struct keyspace *keyspace,
+                           struct object *object)
 {
-    ASSERT(can_reload_object(cache, object));
+    ASSERT(can_reload_object(object));
     if (object->state != OBJECT_ABSENT)
         keyspace->is_complete = false;
-    if (cache->cold_uses != NULL && object->state != OBJECT_ABSENT &&
-        !keyspace_is_internal(keyspace))
-        cold_uses_record(cache->cold_uses, &cache->policy, cache->clock, object->order,
-                         (uint64_t)keyspace->keys, cache_access(cache, object));
+    if (!cache->policy.ignores_reads)
+        cache_record_cold_use(cache, keyspace, object);
     cache_object_drop(cache, keyspace, object);
 }
 
 /* ---- eviction ---- */
+
+void cache_record_cold_use(struct object_cache *cache, const struct keyspace *keyspace,
+                           struct object *object)
+{
+    if (cache->cold_uses != NULL && object->state != OBJECT_ABSENT &&
+        !keyspace_is_internal(keyspace))
+        cold_uses_record(cache->cold_uses, &cache->policy, cache->clock, object->order,
+                         (uint64_t)keyspace->keys, cache_access(cache, object));
+}
 
 bool cache_may_evict_object(const struct object_cache *cache, const struct object *object)
 {
@@ -242,7 +267,7 @@ static void offer_random_objects(const struct object_cache *cache, struct prng *
     table_random_objects(&keyspace->table, prng, objects, VICTIM_BATCH);
     for (int i = 0; i < VICTIM_BATCH; i++) {
         bool is_allowed = list->is_for_eviction ? cache_may_evict_object(cache, objects[i])
-                                                : may_page_out_object(cache, objects[i]);
+                                                : may_page_out_object(objects[i]);
         if (!is_allowed)
             continue;
         struct cache_victim victim = {.object = objects[i], .keyspace = keyspace};
@@ -261,8 +286,6 @@ uint32_t cache_choose_victims(const struct object_cache *cache, uint64_t random,
     struct victim_list list = {.victims = victims, .max = wanted, .is_for_eviction = true};
     uint32_t size = sample_size(&cache->policy, wanted);
     uint32_t tries = cache->policy.only_expiring ? VICTIM_TRIES_MAX : 4 * size;
-    if (cache->is_only_copy)
-        tries *= VICTIM_TRIES_WITHOUT_ROWS; /* The keys cannot be found by their T rows. */
     for (uint32_t i = 0; i < tries && list.compared < size; i += VICTIM_BATCH) {
         struct keyspace *keyspace = choose_random_keyspace(cache, DATABASE_MAX, &prng);
         if (keyspace == NULL)
@@ -304,7 +327,7 @@ static void page_out_sample(struct object_cache *cache, struct keyspace *only, s
     for (uint32_t i = 0; i < list.count && dropped->bytes < bytes; i++) {
         struct keyspace *keyspace = victims[i].keyspace;
         uint64_t before = keyspace->memory;
-        page_out_object(cache, keyspace, victims[i].object);
+        cache_page_out_object(cache, keyspace, victims[i].object);
         ASSERT(keyspace->memory < before);
         dropped->bytes += before - keyspace->memory;
         dropped->objects++;
@@ -344,9 +367,9 @@ bool cache_drop_key(struct object_cache *cache, struct keyspace *keyspace, uint6
                     struct bytes key)
 {
     struct object *object = table_find(&keyspace->table, order, key);
-    if (object == NULL || !can_reload_object(cache, object))
+    if (object == NULL || !can_reload_object(object))
         return false;
-    page_out_object(cache, keyspace, object);
+    cache_page_out_object(cache, keyspace, object);
     return true;
 }
 
@@ -359,13 +382,13 @@ uint64_t cache_page_out_all(struct object_cache *cache)
         struct buf clean = {0};
         uint64_t cursor = 0;
         for (struct object *object; (object = table_next(&keyspace->table, &cursor)) != NULL;) {
-            if (may_drop_object(cache, object))
+            if (may_drop_object(object))
                 buf_append(&clean, bytes_of(&object, sizeof(struct object *)));
         }
         for (size_t at = 0; at < clean.size; at += sizeof(struct object *)) {
             struct object *object;
             memcpy(&object, clean.data + at, sizeof(struct object *));
-            page_out_object(cache, keyspace, object);
+            cache_page_out_object(cache, keyspace, object);
             count++;
         }
         buf_free(&clean);

@@ -265,13 +265,8 @@ static struct object *replace_value(struct object_cache *cache, struct keyspace 
 static struct object *create_object(struct object_cache *cache, struct keyspace *keyspace,
                                     const struct row_key *key, const struct head *head)
 {
-    bool has_expire = head->expire_ms != 0;
-    size_t tail_size = sizeof(struct sized_tail);
-    if (head->type == TYPE_STRING && head->object_id == 0)
-        tail_size = cache_choose_string_layout(key->name.size, head->inlined, has_expire).tail_size;
     struct object *object =
-        cache_object_new(keyspace, row_key_order(key), key->name,
-                         cache_object_size(key->name.size, has_expire, tail_size));
+        cache_object_new_for_head(keyspace, row_key_order(key), key->name, head);
     cache_set_access(cache, object,
                      use_with_counter(&cache->policy, cache->clock, USE_COUNTER_FIRST));
     return object;

@@ -202,7 +202,7 @@ static uint64_t drop_pages_of_keyspace(struct object_cache *cache, struct keyspa
 uint64_t cache_drop_pages(struct object_cache *cache, uint64_t bytes)
 {
     uint64_t memory = cache_paged_totals(cache).memory, dropped = 0;
-    if (cache->is_only_copy || memory == 0 || bytes == 0)
+    if (memory == 0 || bytes == 0)
         return 0;
     CACHE_FOR_EACH(database, cache) {
         struct keyspace *keyspace = database->keyspace;

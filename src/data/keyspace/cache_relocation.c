@@ -46,7 +46,7 @@ void cache_take_value(struct object_cache *cache, struct keyspace *keyspace, str
     object = cache_prepare_change(cache, keyspace, object);
     struct cache_slot *slot = cache_slot_of(cache, object);
     slot->index = cache->open_index;
-    (void)cache_measure_object(object);
+    (void)cache_measure_object(cache, object);
     cache_append_element_rows(cache, slot, &cache->open_rows);
     append_head(keyspace, object, head);
     move_element_rows(&cache->open_rows, begin, buf_bytes(head), rows);

@@ -17,7 +17,7 @@
 /* The state of an object at the savepoint, which its saved rows describe. */
 struct saved_object {
     uint64_t position; /* the new ring slot of the object */
-    uint64_t size;     /* cache_recorded_size */
+    uint64_t size;     /* cache_counted_size */
     int64_t due_ms;    /* cache_earliest_expiry_ms */
     bool is_present;
 };
@@ -29,7 +29,7 @@ bool cache_may_set_savepoint(const struct object_cache *cache)
 
 void cache_set_savepoint(struct object_cache *cache)
 {
-    ASSERT(cache->is_open && !cache->is_only_copy && cache_may_set_savepoint(cache));
+    ASSERT(cache->is_open && cache_may_set_savepoint(cache));
     struct cache_savepoint *savepoint = &cache->savepoint;
     savepoint->from = cache->tail;
     savepoint->rows_size = cache->open_rows.size;
@@ -98,7 +98,7 @@ void cache_save_earlier_change(struct object_cache *cache, struct object *object
            cache_ring_position(cache, object) < cache->savepoint.from);
     struct cache_slot *slot = &cache->ring[object->unapplied_at & cache->ring_mask];
     const struct saved_object saved = {.position = cache->tail,
-                                       .size = cache_measure_object(object),
+                                       .size = cache_measure_object(cache, object),
                                        .due_ms = cache_earliest_expiry_ms(object),
                                        .is_present = object_is_present(object)};
     save_rows(cache, slot);

@@ -3,8 +3,8 @@
  * directly to the open entry. */
 #include "base/codec/change_writer.h"
 #include "data/keyspace/cache_describe.h"
-#include "data/keyspace/cache_unfinished.h"
 #include "data/keyspace/cache_internal.h"
+#include "data/keyspace/cache_unfinished.h"
 #include "data/keyspace/change_cost.h"
 #include "data/registry/types.h"
 

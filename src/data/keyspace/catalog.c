@@ -410,6 +410,17 @@ bool catalog_decode_row(const struct row *row, enum catalog_kind *kind, struct b
     return parse_value(&key, row->value, name, data);
 }
 
+/* Scripts are a cache, and the other kinds refer to keys or to the log. The target of an import
+ * lasts, because an old directive `replicaof` would otherwise bring old values back. */
+bool catalog_row_is_lasting(struct bytes row_key)
+{
+    static const uint8_t kinds[] = {CATALOG_USER,    CATALOG_ACCESS_KEY, CATALOG_ACL_LOAD,
+                                    CATALOG_SETTING, CATALOG_LIBRARY,    CATALOG_PAUSE,
+                                    CATALOG_UPSTREAM};
+    struct catalog_key key;
+    return parse_key(row_key, &key) && memchr(kinds, key.bytes[1], sizeof(kinds)) != NULL;
+}
+
 bool catalog_apply_row(struct catalog *catalog, uint64_t index, const struct row *row)
 {
     struct catalog_key key;

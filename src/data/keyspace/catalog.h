@@ -172,3 +172,6 @@ bool catalog_is_key_of_kind(struct bytes row_key, enum catalog_kind kind);
  * *name and *data point into the row. */
 MUST_USE bool catalog_decode_row(const struct row *row, enum catalog_kind *kind, struct bytes *name,
                                  struct bytes *data);
+
+/* Returns whether the row has a catalog entry that a cluster keeps when it loses its keys (L18). */
+bool catalog_row_is_lasting(struct bytes row_key);

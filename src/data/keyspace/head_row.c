@@ -13,6 +13,7 @@
 enum {
     VALUE_FIXED_SIZE = 2,   /* bytes of the type and the flags */
     RECORDED_SIZE_SIZE = 4, /* bytes of the recorded size at the end of the row */
+    SUMMARY_SIZE = 6,       /* bytes of the recorded size and the count, at the beginning */
     INDEX_FIXED_SIZE = 12,  /* bytes of the size of the roots, and of the index id */
 };
 
@@ -51,6 +52,31 @@ static void append_index(struct buf *rows, const struct value *value)
     put_u64(rows, paged_index_id(paged));
 }
 
+void head_row_append_value(struct buf *out, const struct value *value, int64_t expire_ms,
+                           uint32_t size_units)
+{
+    bool has_summary =
+        value->object_id == 0 && value->count > 0 && value_earliest_expiry_ms(value) == 0;
+    buf_append_u8(out, value->type);
+    buf_append_u8(out, (uint8_t)((expire_ms != 0 ? ROW_VALUE_HAS_EXPIRE : 0) |
+                                 (value->object_id != 0 ? ROW_VALUE_HAS_OBJECT : 0) |
+                                 (value_is_paged(value) ? ROW_VALUE_HAS_INDEX : 0) |
+                                 (has_summary ? ROW_VALUE_HAS_SUMMARY : ROW_VALUE_HAS_SIZE)));
+    if (expire_ms != 0)
+        put_le64(buf_extend(out, 8), (uint64_t)expire_ms);
+    if (has_summary) {
+        ASSERT(value->count <= UINT16_MAX);
+        uint8_t *summary = buf_extend(out, SUMMARY_SIZE);
+        put_le32(summary, size_units);
+        put_le16(summary + RECORDED_SIZE_SIZE, (uint16_t)value->count);
+    }
+    value_encode(value, out);
+    if (value_is_paged(value))
+        append_index(out, value);
+    if (!has_summary)
+        put_le32(buf_extend(out, RECORDED_SIZE_SIZE), size_units);
+}
+
 /* Appends the K row of a value that is not a string. The size of the encoded value is known only
  * after encoding, so it is written into the row header last. */
 static void append_non_string_row(struct buf *rows, enum row_op op, uint32_t ksid,
@@ -62,17 +88,8 @@ static void append_non_string_row(struct buf *rows, enum row_op op, uint32_t ksi
     size_t begin = rows->size;
     (void)append_row_with_key(rows, op, ksid, object, 0);
     size_t value_begin = rows->size;
-    buf_append_u8(rows, object->type);
-    buf_append_u8(rows, (uint8_t)((object->has_expire ? ROW_VALUE_HAS_EXPIRE : 0) |
-                                  (value->object_id != 0 ? ROW_VALUE_HAS_OBJECT : 0) |
-                                  (value_is_paged(value) ? ROW_VALUE_HAS_INDEX : 0) |
-                                  ROW_VALUE_HAS_SIZE));
-    if (object->has_expire)
-        put_le64(buf_extend(rows, 8), (uint64_t)object_expire_ms(object));
-    value_encode(value, rows);
-    if (value_is_paged(value))
-        append_index(rows, value);
-    put_le32(buf_extend(rows, RECORDED_SIZE_SIZE), object_tail_number(object));
+    head_row_append_value(rows, value, object->has_expire ? object_expire_ms(object) : 0,
+                          object_tail_number(object));
     put_le32(rows->data + begin + 5, (uint32_t)(rows->size - value_begin));
 }
 
@@ -160,6 +177,16 @@ static bool take_recorded_size(struct bytes *rest, struct head *head)
     return true;
 }
 
+static bool take_summary(struct bytes *rest, struct head *head)
+{
+    if (rest->size < SUMMARY_SIZE)
+        return false;
+    head->size = (uint64_t)get_le32(rest->data) * OBJECT_SIZE_UNIT;
+    head->count = get_le16(rest->data + RECORDED_SIZE_SIZE);
+    *rest = bytes_of(rest->data + SUMMARY_SIZE, rest->size - SUMMARY_SIZE);
+    return head->count > 0;
+}
+
 /* Removes the page index from the end of the row, which no longer has its recorded size. */
 static bool take_index(struct bytes *rest, struct head *head)
 {
@@ -181,8 +208,10 @@ static bool are_flags_valid(uint8_t type, uint8_t flags)
     const int others = flags & ~(ROW_VALUE_HAS_EXPIRE | ROW_VALUE_HAS_OBJECT);
     if (type == TYPE_STRING)
         return others == 0;
-    return others == ROW_VALUE_HAS_SIZE || (others == (ROW_VALUE_HAS_SIZE | ROW_VALUE_HAS_INDEX) &&
-                                            (flags & ROW_VALUE_HAS_OBJECT) != 0);
+    bool has_object = (flags & ROW_VALUE_HAS_OBJECT) != 0;
+    return others == ROW_VALUE_HAS_SIZE ||
+           others ==
+               (has_object ? ROW_VALUE_HAS_SIZE | ROW_VALUE_HAS_INDEX : ROW_VALUE_HAS_SUMMARY);
 }
 
 /* Checks every field, because the value may come from a peer or from a damaged disk (L11). */
@@ -204,6 +233,8 @@ bool head_row_decode(struct bytes value, struct head *head)
         (!read_next_le64(&rest, &expire_ms) || expire_ms == 0 || expire_ms > INT64_MAX))
         return false;
     head->expire_ms = (int64_t)expire_ms;
+    if ((flags & ROW_VALUE_HAS_SUMMARY) != 0 && !take_summary(&rest, head))
+        return false;
     if (head->type != TYPE_STRING) {
         bool has_object = (flags & ROW_VALUE_HAS_OBJECT) != 0;
         bool is_good =
@@ -233,14 +264,15 @@ void head_row_append_without_index(struct buf *out, struct bytes value, const st
     out->data[begin + 1] &= (uint8_t)~ROW_VALUE_HAS_INDEX;
 }
 
-/* Decodes the whole value, because a field of a hash may expire before the key itself. The sweep of
- * a flushed keyspace calls this function to find the T row of each key. */
+/* Decodes a value without a summary, because a field of a hash may expire before the key itself.
+ * The sweep of a flushed keyspace calls this function to find the T row of each key. */
 int64_t head_row_earliest_expiry_ms(struct bytes value)
 {
     struct head head;
     if (!head_row_decode(value, &head))
         return 0;
-    if (head.type == TYPE_STRING || type_of(head.type)->due_ms == NULL)
+    if (head.type == TYPE_STRING || row_value_has_short_head(value) ||
+        type_of(head.type)->due_ms == NULL)
         return head.expire_ms;
     struct type_env env = type_env_default(0);
     struct value *decoded = value_decode(head.type, head.object_id, head.inlined, &env);

@@ -6,9 +6,15 @@
 #include "base/codec/rows.h"
 #include "data/keyspace/object.h"
 
+struct value;
+
 /* Appends a put or a delete of the object's K row. The LevelDB key of this row is 'K' ksid slot
  * hash key. */
 void head_row_append(struct buf *rows, enum row_op op, uint32_t ksid, const struct object *object);
+
+/* Appends the value of a K row for any type but a string. size_units: see OBJECT_SIZE_UNIT. */
+void head_row_append_value(struct buf *out, const struct value *value, int64_t expire_ms,
+                           uint32_t size_units);
 
 /* Appends the naming row of the object's key (base/codec/row_key.h), whether the key exists or
  * not. */
@@ -29,6 +35,7 @@ struct head {
     /* Size of the string in bytes, inline or in chunks. For other types: the memory of the value
      * when the row was written, approximately. */
     uint64_t size;
+    uint16_t count;     /* of the elements; 0: only value_decode finds it */
     uint64_t index_id;  /* 0: the value has no page index */
     struct bytes roots; /* with index_id: the input of paged_decode */
 };

@@ -141,7 +141,7 @@ void stream_add_entry_of_row(struct stream *stream, struct stream_entry entry,
     struct bytes few_pairs[2 * PAIRS_ON_STACK] = {0}, *pairs = few_pairs;
     if (pair_count > PAIRS_ON_STACK) {
         texts = mem_alloc(2 * pair_count * sizeof(*texts));
-        pairs = mem_alloc(2 * pair_count * sizeof(*pairs));
+        pairs = mem_zero(2 * pair_count * sizeof(*pairs));
     }
     for (uint32_t i = 0; i < 2 * pair_count; i++)
         pairs[i] = pack_bytes_take(&entry.pairs, texts[i].scratch);

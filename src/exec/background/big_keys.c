@@ -1,6 +1,5 @@
 /* A pass reads the K rows of each database of each shard, one slice at a time. A K row contains the
- * size of its value, so no value is loaded, and no key counts as used. With memory-only there are
- * no rows, and the pass examines the objects instead.
+ * size of its value, so no value is loaded, and no key counts as used.
  *
  * A pass reads at most 100,000 keys or 20 MB per second. Then the search rests nine times as long
  * as the pass has taken, so that a page that stays open costs little. */
@@ -29,7 +28,6 @@ enum {
 
 struct big_key_search {
     struct row_scan rows; /* rows.from is empty before the first slice of a database */
-    uint64_t cursor;      /* with memory-only: the position in the table */
     uint32_t shard;
     int database;
     uint32_t ksid; /* the keyspace of the database when its first slice was read */
@@ -89,7 +87,6 @@ static void end_pass(struct big_key_search *search, uint64_t now_us)
 static void advance_database(struct big_key_search *search, const struct exec *exec)
 {
     buf_clear(&search->rows.from);
-    search->cursor = 0;
     search->database = loan_shard_next_database(&exec->shards[search->shard], search->database + 1);
     if (search->database < DATABASE_MAX)
         return;
@@ -111,8 +108,8 @@ static void delay_next_slice(struct big_key_search *search, uint64_t now_us, siz
 
 static uint64_t count_elements(const struct head *head)
 {
-    if (head->type == TYPE_STRING)
-        return 0;
+    if (head->type == TYPE_STRING || head->count != 0)
+        return head->count;
     struct type_env env = type_env_default(0);
     struct value *value = value_decode(head->type, head->object_id, head->inlined, &env);
     uint64_t count = value == NULL ? 0 : value->count;
@@ -128,7 +125,8 @@ static void examine_row(struct big_key_search *search, const struct row *row, ui
     if (!row_key_decode(row->key, &key) || !head_row_decode(row->value, &head))
         return;
     /* If a string is in a blob file, only its beginning was read. */
-    head.size += value_size > row->value.size ? value_size - row->value.size : 0;
+    if (head.type == TYPE_STRING && value_size > row->value.size)
+        head.size += value_size - row->value.size;
     if (head.expire_ms != 0 && (uint64_t)head.expire_ms < search->rows.es->exec->now.wall_us / 1000)
         return;
     struct big_key *big =
@@ -184,37 +182,6 @@ static void start_read(struct big_key_search *search, struct exec_shard *es)
     (void)row_scan_read(&search->rows, SLICE_ROWS);
 }
 
-/* ---- objects ---- */
-
-static void examine_object(struct big_key_search *search, const struct object *object)
-{
-    struct big_key *big = insert_key(search, object_key(object), cache_recorded_size(object));
-    if (big == NULL)
-        return;
-    big->type = object->type;
-    if (object->type != TYPE_STRING)
-        big->element_count = ((const struct value *)object_tail_pointer(object))->count;
-}
-
-static void examine_objects(struct big_key_search *search, const struct exec *exec,
-                            const struct keyspace *keyspace)
-{
-    struct buf objects = {0};
-    bool has_more = table_read_slice(&keyspace->table, &search->cursor, SLICE_ROWS, &objects);
-    size_t count = objects.size / sizeof(struct object *);
-    for (size_t i = 0; i < count; i++) {
-        const struct object *object;
-        memcpy(&object, objects.data + i * sizeof(struct object *), sizeof(struct object *));
-        if (object_is_present(object) &&
-            !object_is_expired(object, (int64_t)(exec->now.wall_us / 1000)))
-            examine_object(search, object);
-    }
-    buf_free(&objects);
-    delay_next_slice(search, exec->now.boot_us, count, 0);
-    if (!has_more)
-        advance_database(search, exec);
-}
-
 /* ---- the search ---- */
 
 /* Returns the keyspace of the current database. Returns NULL if it is empty, or if the database was
@@ -223,7 +190,7 @@ static const struct keyspace *find_keyspace(struct big_key_search *search,
                                             struct object_cache *cache)
 {
     const struct keyspace *keyspace = cache_keyspace(cache, search->database);
-    if (search->rows.from.size == 0 && search->cursor == 0)
+    if (search->rows.from.size == 0)
         search->ksid = keyspace->id;
     return keyspace->id == search->ksid && keyspace->keys > 0 ? keyspace : NULL;
 }
@@ -233,20 +200,15 @@ static void continue_pass(struct big_key_search *search, struct exec *exec)
 {
     while (!search->is_resting) {
         struct exec_shard *es = &exec->shards[search->shard];
-        /* A flush or swap must not be shown before it is applied (L1), and the objects of a
-         * suspended task may be half changed. */
-        if (exec_is_lent(es) || es->cache->map_index > es->cache->released ||
-            (es->cache->is_only_copy && es->holder != NULL))
+        /* A flush or swap must not be shown before it is applied (L1). */
+        if (exec_is_lent(es) || es->cache->map_index > es->cache->released)
             return;
         const struct keyspace *keyspace = find_keyspace(search, es->cache);
         if (keyspace == NULL) {
             advance_database(search, exec);
             continue;
         }
-        if (es->cache->is_only_copy)
-            examine_objects(search, exec, keyspace);
-        else
-            start_read(search, es);
+        start_read(search, es);
         return;
     }
 }

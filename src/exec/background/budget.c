@@ -6,6 +6,7 @@
 #include "exec/background/evict.h"
 #include "exec/load/load.h"
 #include "exec/state/loan.h"
+#include "exec/state/settings.h"
 #include "exec/state/state.h"
 #include "exec/task/offload.h"
 #include "exec/task/task.h"
@@ -83,15 +84,14 @@ void budget_reserve(struct exec *exec, uint64_t size)
 
 static uint64_t object_memory_max(const struct exec *exec)
 {
-    uint64_t max = exec->limits.memory_max;
+    uint64_t max = exec_object_memory_max(exec);
     return exec->background->reserved_memory < max / 2 ? max - exec->background->reserved_memory
                                                        : max - max / 2;
 }
 
 static void page_out_tokens(struct exec_shard *es)
 {
-    if (tasks_use_objects(es) || es->cache->is_only_copy ||
-        cache_keyspace(es->cache, KEYSPACE_TOKENS)->table.count == 0)
+    if (tasks_use_objects(es) || cache_keyspace(es->cache, KEYSPACE_TOKENS)->table.count == 0)
         return;
     uint64_t memory = cache_token_memory(es->cache), memory_max = evict_token_memory_max(es);
     if (memory > memory_max)

@@ -54,7 +54,7 @@ void element_expiry_delete(struct exec_shard *es, struct keyspace *keyspace, str
     const struct value *value = object_tail_pointer(object);
     if (value->object_id != 0 && value->object_id == es->cache->pages->frozen_id)
         return; /* A later pass finds the value again, after its conversion. */
-    if (!value_is_paged(value) || es->cache->is_only_copy) {
+    if (!value_is_paged(value)) {
         delete_elements(es, keyspace, object, name);
         return;
     }
@@ -213,8 +213,8 @@ static bool request_expiry_for_command(struct exec_shard *es, const struct keysp
 bool element_expiry_is_awaited(struct exec_shard *es, struct request *request)
 {
     const struct keyspace *keyspace = cache_keyspace(es->cache, request->database);
-    if (paged_values_totals(keyspace->paged).values == 0 || es->cache->is_only_copy ||
-        es->stall.reason != NULL || !may_delete_elements(es))
+    if (paged_values_totals(keyspace->paged).values == 0 || es->stall.reason != NULL ||
+        !may_delete_elements(es))
         return false;
     int64_t due_ms = request->wait.expiry_since_ms;
     due_ms = due_ms != 0 ? due_ms : (int64_t)(es->now_us / 1000);

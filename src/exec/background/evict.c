@@ -11,6 +11,7 @@
 #include "exec/state/open_entry.h"
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
+#include "data/keyspace/cache_pages.h"
 
 enum {
     EVICTIONS_PER_TURN = 4000, /* of all shards together; about 10 ms */
@@ -26,9 +27,7 @@ enum {
     /* If less than this share of the keys has an expiry, and only such keys may be evicted, they
      * are searched in LevelDB: comparing random objects in memory would take too long. */
     EXPIRING_SHARE_MIN = 32,
-    /* The part of the memory for tokens, if they can be paged out and if they cannot. */
-    TOKEN_SHARE = 16,
-    TOKEN_SHARE_WITHOUT_ROWS = 4,
+    TOKEN_SHARE = 16, /* the part of the memory for the objects of tokens */
     /* How long writes wait for other shards that evict nothing, for instance without a leader. */
     OTHER_SHARDS_WAIT_US = 3 * 1000 * 1000,
 };
@@ -48,8 +47,9 @@ struct eviction {
     /* No check is necessary while the open entry `checked_index` has fewer bytes than this. */
     uint64_t checked_index;
     size_t checked_until;
-    uint64_t lead_term; /* Everything above is void in another leadership. */
-    uint32_t left;      /* evictions that are still possible in this turn */
+    uint64_t floor, floor_until_us; /* see limit_large_excess */
+    uint64_t lead_term;             /* Everything above is void in another leadership. */
+    uint32_t left;                  /* evictions that are still possible in this turn */
     uint64_t turn_us;
 };
 
@@ -88,8 +88,7 @@ uint64_t evict_token_memory_max(const struct exec_shard *es)
 {
     if (NODE_MUTANT(tokens_take_all_memory))
         return UINT64_MAX;
-    uint64_t share = es->exec->is_memory_only ? TOKEN_SHARE_WITHOUT_ROWS : TOKEN_SHARE;
-    return es->exec->limits.memory_max / share / es->exec->shard_count;
+    return es->exec->limits.memory_max / TOKEN_SHARE / es->exec->shard_count;
 }
 
 static uint64_t memory_after_evictions(const struct exec_shard *es)
@@ -217,7 +216,7 @@ void evict_key_of_object(struct exec_shard *es, struct keyspace *keyspace, struc
     struct eviction *eviction = get_eviction(es);
     if (eviction->open.index != es->cache->open_index)
         eviction->open = (struct evicted){.index = es->cache->open_index};
-    eviction->open.bytes += cache_recorded_size(object);
+    eviction->open.bytes += cache_counted_size(es->cache, object);
     (void)events_record(es, keyspace->database, 'e', "evicted", object_key(object));
     count_tombstone(es, sizeof(*object) + object_key_size(object));
     cache_evict_key(es->cache, keyspace, object);
@@ -233,14 +232,17 @@ static uint32_t keys_with_size(const struct exec_shard *es, uint64_t bytes)
     return keys < CACHE_VICTIMS_MAX ? (uint32_t)keys : CACHE_VICTIMS_MAX;
 }
 
-/* Returns how many bytes the eviction frees, with the tombstone. */
+/* Returns how many bytes the eviction frees, with the tombstone. A value that is not completely in
+ * memory frees more data than memory. */
 static uint64_t evict_and_measure(struct exec_shard *es, const struct cache_victim *victim)
 {
     struct keyspace *keyspace = victim->keyspace;
     uint64_t before = keyspace->memory;
     size_t tombstone = sizeof(*victim->object) + object_key_size(victim->object);
+    bool is_partial = victim->object->state == OBJECT_HEAD || object_is_paged(victim->object);
+    uint64_t data = cache_counted_size(es->cache, victim->object);
     evict_key_of_object(es, keyspace, victim->object);
-    return difference(before, keyspace->memory) + tombstone;
+    return is_partial ? data : difference(before, keyspace->memory) + tombstone;
 }
 
 /* Evicts keys in memory whose score is at least score_min, until it has subtracted all of *bytes.
@@ -270,8 +272,6 @@ static bool evict_from_memory(struct exec_shard *es, struct eviction *eviction, 
 /* Returns whether the next victim should be searched in LevelDB and not in memory. */
 static bool should_search_rows(const struct exec_shard *es, const struct cache_key_counts *counts)
 {
-    if (es->cache->is_only_copy)
-        return false; /* There are no rows. */
     if (es->cache->policy.only_expiring && counts->expiring < counts->all / EXPIRING_SHARE_MIN)
         return true;
     int64_t cold = counts->all - counts->in_memory;
@@ -312,6 +312,25 @@ static uint64_t evict_worse_keys_of_other_shard(struct exec_shard *es, uint64_t 
     return bytes;
 }
 
+/* After the limit was lowered, all leaders evict at once, but each applies the entries of the
+ * others late. Meanwhile it would evict its share again and again. So the first share is valid for
+ * a while. */
+static uint64_t limit_large_excess(struct exec_shard *es, uint64_t excess)
+{
+    enum { LARGE_SHARE = 16, VALID_US = 1000 * 1000 };
+    const struct exec *exec = es->exec;
+    struct eviction *eviction = get_eviction(es);
+    uint64_t own = data_of_shard(es);
+    if (excess <= own / LARGE_SHARE || exec->shard_count == 1 || leader_is_single_node(exec))
+        return excess;
+    if (exec->now.boot_us >= eviction->floor_until_us) {
+        eviction->floor = difference(own, excess);
+        eviction->floor_until_us = exec->now.boot_us + VALID_US;
+    }
+    uint64_t left = difference(own, eviction->floor);
+    return left < excess ? left : excess;
+}
+
 /* Evicts some keys, or starts to search for them. Returns false if no key can be evicted. */
 static bool evict_some(struct exec_shard *es, struct excess excess, uint64_t reserve)
 {
@@ -329,8 +348,6 @@ static bool evict_some(struct exec_shard *es, struct excess excess, uint64_t res
         wanted = evict_worse_keys_of_other_shard(es, wanted);
     if (!searches && evict_from_memory(es, get_eviction(es), 0, &wanted))
         return true;
-    if (es->cache->is_only_copy)
-        return !policy->only_expiring;
     /* A sample of objects may contain no victim although there are some: the others may be pinned
      * or already deleted, or only few keys may have an expiry. */
     return victim_search_continue(es, wanted) ||
@@ -467,6 +484,16 @@ enum exec_room evict_make_room(struct exec_shard *es)
     return ROOM_FREE;
 }
 
+/* If one hash tag gets most writes, the other shards shrink until only their busiest keys are left.
+ * These stay, because larger shards have victims. */
+static bool is_far_below_average(const struct exec_shard *es, const struct usage *usage)
+{
+    enum { AVERAGE_SHARE = 8 };
+    const struct cache_policy *policy = &es->cache->policy;
+    return policy->is_evicting && !policy->only_expiring &&
+           data_of_shard(es) < usage->data / es->exec->shard_count / AVERAGE_SHARE;
+}
+
 /* Evicts keys of one shard before a request needs their room. */
 static void keep_room(struct exec_shard *es, const struct usage *usage)
 {
@@ -475,7 +502,9 @@ static void keep_room(struct exec_shard *es, const struct usage *usage)
     bool searches = es->cache->policy.is_evicting && should_search_rows(es, &counts);
     uint64_t reserve = searches ? part_of_limit(exec, EARLY_RESERVE_SHARE, EARLY_RESERVE_MAX) : 0;
     struct excess excess = find_excess(es, usage, reserve);
-    bool evicts = is_over(excess) && evict_some(es, excess, 0);
+    struct excess due = {limit_large_excess(es, excess.data), excess.memory};
+    bool is_left_to_others = !is_over(due) || is_far_below_average(es, usage);
+    bool evicts = is_over(excess) && (is_left_to_others || evict_some(es, due, 0));
     background_of(es)->is_full = !evicts && lacks_room(es, usage);
     if (is_over(excess) && get_eviction(es)->left == 0)
         schedule_turn_now(exec);

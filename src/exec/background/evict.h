@@ -6,8 +6,8 @@
  *   data_max             bytes of all keys and values, in memory or not
  *   evicts_from_memory   memory_max also limits the memory of objects by eviction, not by paging
  *
- * The tokens of ONCE are never evicted, and data_max does not count them. Their part of memory_max
- * is limited, so they cannot push out all keys (evict_token_memory_max).
+ * The tokens of ONCE are never evicted, and data_max counts them only if the rows are in memory.
+ * Their part of memory_max is limited, so they cannot push out all keys (evict_token_memory_max).
  *
  * Keys in memory are evicted at once, before the request that needs the room. Keys that are not in
  * memory must first be found and loaded (victim_search.c), so requests may have to wait. */
@@ -46,8 +46,7 @@ bool evict_is_shard_full(const struct exec_shard *es);
 /* Deletes a key in memory. */
 void evict_key_of_object(struct exec_shard *es, struct keyspace *keyspace, struct object *object);
 
-/* Returns the memory that the tokens of ONCE may use in the shard. Further tokens are paged out. In
- * the memory-only mode they are refused. */
+/* Returns the memory that the tokens of ONCE may use in the shard. Further tokens are paged out. */
 uint64_t evict_token_memory_max(const struct exec_shard *es);
 
 /* Returns the memory of all objects without the keys whose eviction is not applied yet, and without

@@ -29,13 +29,6 @@ enum {
     EXPIRY_MARGIN_MS = 10000,     /* Two successive passes overlap by this much time. */
     EXPIRY_FULL_PERIOD = 256,     /* Of 256 passes, the first two start at the oldest T row. */
     EXPIRY_DAMAGED_US = 10000000, /* pause after a read that found damaged rows */
-    /* The memory-only mode examines this many objects per millisecond, which takes about 2 % of the
-     * processor time. If more than a quarter of them have expired, each turn examines
-     * EXAMINED_DENSE objects. */
-    EXAMINED_PER_MS = 200,
-    EXAMINED_MAX = 20000,
-    EXAMINED_DENSE = 4000,
-    EXAMINED_SLICE = 256,
 };
 
 struct expiry_scan {
@@ -46,7 +39,6 @@ struct expiry_scan {
     uint64_t passes;
     bool is_in_pass;      /* A pass is active, and `from` is where its next read starts. */
     uint64_t next_row_ms; /* no T row is due before this time */
-    bool is_dense;        /* Many of the objects that were examined last had expired. */
     struct buf due_rows;  /* were read, and wait until the shard may be changed */
     uint64_t seen_ms;     /* passed_ms before these rows were read */
     /* A due key that passes might never delete: the locks of its readers may overlap, or it may be
@@ -84,7 +76,7 @@ static struct expiry_scan *get_expiry_scan(struct exec_shard *es)
  * before the current time are due. Rows that earlier passes have deleted remain in LevelDB as
  * tombstones until a compaction, and reading them costs time. Therefore a pass usually starts
  * shortly before the rows that it or the previous pass reads for the first time, not at the oldest
- * row. Each row needs two passes, because the first one only loads a cold key. new_ms is the
+ * row. A row may need two passes, because the first one only loads a cold key. new_ms is the
  * earliest time of the rows that were applied since the previous pass, and may be long ago. */
 static void begin_expiry_pass(struct expiry_scan *scan, bool is_full, uint64_t new_ms,
                               uint64_t to_ms)
@@ -138,62 +130,6 @@ static void delete_expired_object(struct exec_shard *es, struct keyspace *keyspa
     element_expiry_delete(es, keyspace, object, name);
 }
 
-/* ---- the memory-only mode ----
- *
- * There are no T rows. Each keyspace knows when its next key may expire. From this time on, its
- * objects are examined in passes over the table (keyspace.expiry). */
-
-/* Examines the next objects of a pass. Returns how many of them had expired. */
-static size_t examine_slice(struct exec_shard *es, struct keyspace *keyspace, size_t *examined)
-{
-    struct buf objects = {0}, name = {0};
-    size_t expired = 0;
-    bool has_more =
-        table_read_slice(&keyspace->table, &keyspace->expiry.cursor, EXAMINED_SLICE, &objects);
-    for (size_t at = 0; at < objects.size; at += sizeof(struct object *)) {
-        struct object *object;
-        memcpy(&object, objects.data + at, sizeof(struct object *));
-        int64_t due_ms = object_is_present(object) ? cache_earliest_expiry_ms(object) : 0;
-        if (due_ms != 0 && due_ms <= (int64_t)(es->now_us / 1000) &&
-            !locking_is_key_locked(es, keyspace, object_key(object))) {
-            buf_clear(&name);
-            buf_append(&name, object_key(object));
-            delete_expired_object(es, keyspace, object, buf_bytes(&name));
-            expired++;
-        } else {
-            keyspace_note_due_time(keyspace, due_ms);
-        }
-    }
-    *examined += objects.size / sizeof(struct object *);
-    buf_free(&objects);
-    buf_free(&name);
-    if (!has_more)
-        keyspace_end_expiry_pass(keyspace);
-    return expired;
-}
-
-static void expire_objects(struct expiry_scan *scan)
-{
-    struct exec_shard *es = scan->rows.es;
-    struct exec *exec = es->exec;
-    int64_t now_ms = (int64_t)(es->now_us / 1000);
-    uint64_t elapsed_ms = (exec->now.boot_us - scan->due_us) / 1000;
-    size_t max = scan->is_dense ? EXAMINED_DENSE : elapsed_ms * EXAMINED_PER_MS;
-    size_t examined = 0, expired = 0;
-    max = max < EXAMINED_MAX ? max : EXAMINED_MAX;
-    if (max == 0)
-        return;
-    scan->due_us = exec->now.boot_us;
-    CACHE_FOR_EACH(database, es->cache) {
-        struct keyspace *keyspace = database->keyspace;
-        while (examined < max && keyspace_may_have_expired(keyspace, now_ms))
-            expired += examine_slice(es, keyspace, &examined);
-    }
-    scan->is_dense = expired > examined / 4;
-    if (scan->is_dense)
-        schedule_turn_now(exec);
-}
-
 /* ---- reading T rows ---- */
 
 /* Starts the next read of T rows if it is due. No key is deleted while clients are paused (CLIENT
@@ -210,10 +146,6 @@ void expiry_start_reading(struct exec_shard *es)
         delete_due_rows(scan);
     if (scan->due_rows.size > 0 || exec->now.boot_us < scan->due_us)
         return;
-    if (es->cache->is_only_copy) {
-        expire_objects(scan);
-        return;
-    }
     scan->due_us = active_set_next_scan_us(exec->now.boot_us);
     if (scan->is_in_pass || begin_pass_if_due(scan))
         (void)row_scan_read(&scan->rows, EXPIRY_ROWS_MAX);
@@ -283,6 +215,19 @@ static void delete_expiry_row(struct exec_shard *es, struct bytes row_key)
     cache_delete_row(es->cache, row_key);
 }
 
+/* Loads a cold key. If that takes time, the result is CACHE_COLD, and the next pass finds it. */
+static enum cache_found find_or_load(struct exec_shard *es, struct keyspace *keyspace,
+                                     const struct row_key *due, enum cache_need need,
+                                     struct object **object)
+{
+    uint64_t order = cache_key_order(es->cache, due->slot, due->name);
+    enum cache_found found = cache_find(es->cache, keyspace, order, due->name, need, object);
+    if (found != CACHE_COLD ||
+        loader_load_key(es, keyspace, order, due->name, *object, need == CACHE_VALUE) != NULL)
+        return found;
+    return cache_find(es->cache, keyspace, order, due->name, need, object);
+}
+
 /* Deletes the key of a due T row, or the expired elements of that key, if the TTL in the row is
  * still valid. */
 static void delete_due_key(struct exec_shard *es, struct keyspace *keyspace,
@@ -293,14 +238,11 @@ static void delete_due_key(struct exec_shard *es, struct keyspace *keyspace,
         note_overdue_key(es, keyspace, due->name);
         return; /* A later pass reads the row again. */
     }
-    uint64_t order = cache_key_order(es->cache, due->slot, due->name);
     struct object *object;
-    enum cache_found found = cache_find(es->cache, keyspace, order, due->name, CACHE_HEAD, &object);
+    enum cache_found found = find_or_load(es, keyspace, due, CACHE_HEAD, &object);
     if (found == CACHE_COLD) {
         if (due->expire_ms < background_of(es)->expiry->seen_ms)
             note_overdue_key(es, keyspace, due->name);
-        /* The next pass deletes the loaded key. */
-        (void)loader_load_key(es, keyspace, order, due->name, object, false);
         return;
     }
     int64_t due_ms = found == CACHE_PRESENT ? cache_earliest_expiry_ms(object) : 0;
@@ -315,10 +257,8 @@ static void delete_due_key(struct exec_shard *es, struct keyspace *keyspace,
         return;
     ASSERT(found == CACHE_PRESENT); /* No other key has a TTL. */
     if (object_expire_ms(object) == due_ms ||
-        cache_find(es->cache, keyspace, order, due->name, CACHE_VALUE, &object) == CACHE_PRESENT)
+        find_or_load(es, keyspace, due, CACHE_VALUE, &object) == CACHE_PRESENT)
         delete_expired_object(es, keyspace, object, due->name);
-    else
-        (void)loader_load_key(es, keyspace, order, due->name, object, true);
 }
 
 static void delete_due_keys(struct exec_shard *es, struct bytes rows)

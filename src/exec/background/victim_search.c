@@ -3,8 +3,8 @@
  * A search reads the rows of all keys in slices, in their order in LevelDB, and begins again after
  * the last key. If all keys may be evicted, it reads their K rows. Their order is random with
  * respect to the use of the keys, because the rows are sorted by a hash. If only keys with an
- * expiry may be evicted, it reads their T rows, so its cost does not depend on the number of other
- * keys.
+ * expiry may be evicted, and they are few, it reads their T rows, so its cost does not depend on
+ * the number of other keys.
  *
  * Of each slice, the eighth that the policy needs least is chosen. So one sequential read of eight
  * keys finds one victim, and the victims are as old as those of a sample of more than eight keys.
@@ -30,6 +30,7 @@
 #include "exec/load/row_scan.h"
 #include "exec/state/leader.h"
 #include "exec/state/loan.h"
+#include "exec/state/schedule.h"
 #include "exec/state/state.h"
 #include "fsm/leveldb/kv.h"
 
@@ -38,6 +39,7 @@ enum {
     SLICE_ROWS_MAX = 4096,
     SLICE_SIZE = 1 << 20,
     VICTIM_SHARE = 8,
+    EXPIRING_SHARE_MIN = 8, /* If fewer keys may be evicted, their T rows are read. */
     WIDENING_MAX = 1 << 16,
     RANK_IN_MEMORY = 1000, /* higher than the rank of each cold key */
     PAUSE_US = 1000000,    /* after a pass that evicted no key, or a failed read */
@@ -52,6 +54,7 @@ struct victim_search {
     struct row_scan rows;
     int database;         /* the database whose K rows are being read */
     uint32_t ksid;        /* its keyspace when the read began */
+    bool only_expiring;   /* of the policy with which the pass began */
     bool reads_expiries;  /* The read returns T rows of all databases. */
     bool is_limited;      /* The read ends before the last key of the database. */
     bool has_only_tokens; /* The last slice of T rows had no key, so the next one is large. */
@@ -62,11 +65,12 @@ struct victim_search {
     /* Log index at which the last pass ended without an eviction. New entries may have added keys
      * that may be evicted, so the pause then ends early. 0: the pause has another reason. */
     uint64_t exhausted_index;
-    uint64_t due_us;    /* no read begins before this time */
-    uint64_t pass_us;   /* when the pass began */
-    uint64_t chosen_us; /* when the keys in `chosen` were chosen */
-    uint64_t applied;   /* applied log index when the read of the slice began */
-    struct buf slice;   /* the rows of the slice */
+    uint64_t due_us;                  /* no read begins before this time */
+    uint64_t pass_us;                 /* when the pass began */
+    uint64_t pass_rows, pass_victims; /* how many it has read, and evicted */
+    uint64_t chosen_us;               /* when the keys in `chosen` were chosen */
+    uint64_t applied;                 /* applied log index when the read of the slice began */
+    struct buf slice;                 /* the rows of the slice */
     /* The next victims of the slice. The first ones, up to next_chosen, are evicted already. */
     struct candidate *chosen;
     size_t chosen_count, next_chosen;
@@ -124,6 +128,30 @@ static void advance_database(struct victim_search *search)
     search->is_pass_over |= is_last;
 }
 
+/* Neighbouring T rows are no random sample: all their keys may be in use. */
+static bool should_read_expiries(const struct exec_shard *es)
+{
+    const struct cache_policy *policy = &es->cache->policy;
+    struct cache_key_counts counts = cache_count_keys(es->cache);
+    return policy->only_expiring &&
+           (policy->order == CACHE_ORDER_EXPIRY || es->exec->limits.evicts_from_memory ||
+            counts.expiring < counts.all / EXPIRING_SHARE_MIN);
+}
+
+/* In a small cache, most keys are replaced long before EXPIRY_PASS_US. The victims must justify
+ * reading the first rows again, which may be tokens. */
+static bool is_expiry_pass_outdated(const struct victim_search *search)
+{
+    enum { REPLACED_SHARE = 4 };
+    const struct exec_shard *es = search->rows.es;
+    if (es->cache->policy.order != CACHE_ORDER_EXPIRY)
+        return false;
+    return es->exec->now.boot_us >= search->pass_us + EXPIRY_PASS_US ||
+           (search->pass_victims >
+                (uint64_t)cache_count_keys(es->cache).expiring / REPLACED_SHARE &&
+            search->pass_victims >= search->pass_rows / VICTIM_SHARE);
+}
+
 /* Begins a new pass if the last one has ended. Returns false if it must wait, because the last pass
  * has evicted no key. */
 static bool begin_pass_if_due(struct victim_search *search)
@@ -133,10 +161,11 @@ static bool begin_pass_if_due(struct victim_search *search)
     /* Millions of tokens may precede the first key, so the time counts from the first victim. */
     if (!search->has_evicted)
         search->pass_us = now_us;
-    if (search->reads_expiries != policy->only_expiring ||
-        (policy->order == CACHE_ORDER_EXPIRY && now_us >= search->pass_us + EXPIRY_PASS_US)) {
+    if (search->only_expiring != policy->only_expiring ||
+        (!search->reads_expiries && should_read_expiries(search->rows.es)) ||
+        is_expiry_pass_outdated(search)) {
         buf_clear(&search->rows.from);
-        search->reads_expiries = policy->only_expiring;
+        search->only_expiring = policy->only_expiring;
         search->database = 0;
         search->has_evicted = true; /* Nothing is known about this pass. */
         search->is_pass_over = true;
@@ -146,6 +175,8 @@ static bool begin_pass_if_due(struct victim_search *search)
         return true;
     }
     search->is_pass_over = false;
+    search->pass_rows = search->pass_victims = 0;
+    search->reads_expiries = should_read_expiries(search->rows.es);
     search->is_exhausted = !search->has_evicted;
     search->has_evicted = false;
     search->pass_us = now_us;
@@ -218,7 +249,11 @@ static void start_read(struct victim_search *search, uint64_t keys)
     if (!search->reads_expiries)
         limit_range_of_keys(search, rows);
     search->applied = shard_applied_index(search->rows.es->shard);
-    (void)row_scan_read(&search->rows, rows + rows / 2);
+    /* Rows in memory are flushed in each turn, which would outdate the slice of another thread. */
+    if (!search->rows.es->exec->limits.has_rows_in_memory)
+        (void)row_scan_read(&search->rows, rows + rows / 2);
+    else if (row_scan_read_now(&search->rows, rows + rows / 2))
+        schedule_turn_now(search->rows.es->exec);
 }
 
 /* ---- choosing ---- */
@@ -228,8 +263,7 @@ static uint64_t find_full_size(const struct candidate *candidate)
 {
     struct head head;
     uint64_t size = candidate->value_size;
-    bool is_cut = candidate->value.size < size;
-    if (!is_cut && head_row_decode(candidate->value, &head) && head.size > size)
+    if (head_row_decode(candidate->value, &head) && head.size > size)
         size = head.size;
     return candidate->name.size + size;
 }
@@ -296,6 +330,11 @@ static size_t decode_slice(const struct victim_search *search, struct candidate 
     return count;
 }
 
+static bool is_slice_sparse(const struct victim_search *search)
+{
+    return search->is_limited && search->rows.read.row_count < SLICE_ROWS_MIN / 4;
+}
+
 /* Sets the score of a key. Returns false if the key should not be evicted. */
 static bool rate_candidate(const struct victim_search *search, struct candidate *candidate)
 {
@@ -305,8 +344,15 @@ static bool rate_candidate(const struct victim_search *search, struct candidate 
      * evicted, there may be no others. */
     if (is_in_memory && !search->reads_expiries)
         return false;
+    struct head head;
+    if (search->only_expiring && !search->reads_expiries &&
+        head_row_decode(candidate->value, &head) && head.expire_ms == 0)
+        return false;
     candidate->score = score_of(search, candidate, is_in_memory);
-    return true;
+    /* The few keys beside a large hash tag may all have been used in the last two epochs of their
+     * ranks. */
+    return candidate->score > 1 || !is_slice_sparse(search) ||
+           search->rows.es->cache->policy.order != CACHE_ORDER_RECENCY;
 }
 
 /* Returns the number of candidates. Each look-up in the table is a cache miss, so all rows are
@@ -329,6 +375,30 @@ static int compare_candidates(const void *a, const void *b)
     return (first < second) - (first > second);
 }
 
+/* Moves the `wanted` candidates with the highest scores to the front (Hoare's quickselect). */
+static void select_highest_scores(struct candidate *all, size_t count, size_t wanted)
+{
+    for (size_t low = 0, high = count; low < wanted && wanted < high;) {
+        int64_t pivot = all[low + (high - low - 1) / 2].score;
+        size_t left = low, right = high - 1;
+        for (;; left++, right--) {
+            while (all[left].score > pivot)
+                left++;
+            while (all[right].score < pivot)
+                right--;
+            if (left >= right)
+                break;
+            struct candidate other = all[left];
+            all[left] = all[right];
+            all[right] = other;
+        }
+        if (wanted <= right)
+            high = right + 1;
+        else
+            low = right + 1;
+    }
+}
+
 static void forget_chosen_keys(struct victim_search *search)
 {
     mem_free(search->chosen);
@@ -342,13 +412,15 @@ static void forget_chosen_keys(struct victim_search *search)
 static void choose_victims(struct victim_search *search)
 {
     ASSERT(search->chosen == NULL);
+    search->pass_rows += search->rows.read.row_count;
     search->slice = row_scan_take_rows(&search->rows);
     search->chosen = mem_alloc((search->rows.read.row_count + 1) * sizeof(*search->chosen));
     size_t count = collect_candidates(search, search->chosen);
     search->has_only_tokens = search->reads_expiries && count == 0;
-    qsort(search->chosen, count, sizeof(*search->chosen), compare_candidates);
     bool takes_all = search->rows.es->cache->policy.order == CACHE_ORDER_EXPIRY;
     search->chosen_count = takes_all ? count : (count + VICTIM_SHARE - 1) / VICTIM_SHARE;
+    select_highest_scores(search->chosen, count, search->chosen_count);
+    qsort(search->chosen, search->chosen_count, sizeof(*search->chosen), compare_candidates);
     search->chosen_us = search->rows.es->exec->now.boot_us;
     if (search->chosen_count == 0)
         forget_chosen_keys(search);
@@ -358,7 +430,7 @@ static void choose_victims(struct victim_search *search)
 static void continue_after_slice(struct victim_search *search)
 {
     const struct store_read *read = &search->rows.read;
-    bool is_sparse = search->is_limited && read->row_count < SLICE_ROWS_MIN / 4;
+    bool is_sparse = is_slice_sparse(search);
     search->widening = is_sparse && search->widening < WIDENING_MAX ? 2 * search->widening : 1;
     if (read->complete && !search->is_limited)
         advance_database(search);
@@ -373,7 +445,7 @@ static void handle_victim_slice(struct row_scan *rows, enum store_err err)
     /* Choosing changes nothing, so a suspended task may hold the shard. Otherwise a series of long
      * reads would discard all slices, and writes would wait for room until it ends. */
     bool is_valid = exec_leads(es) && es->cache->policy.is_evicting &&
-                    es->cache->policy.only_expiring == search->reads_expiries;
+                    es->cache->policy.only_expiring == search->only_expiring;
     if (err != STORE_OK) {
         /* The next pass may find the same damaged rows. Meanwhile, keys in memory are evicted. */
         buf_clear(&search->rows.from);
@@ -397,6 +469,7 @@ static bool evict_object(struct victim_search *search, struct keyspace *keyspace
         return false;
     evict_key_of_object(search->rows.es, keyspace, object);
     search->has_evicted = true;
+    search->pass_victims++;
     return true;
 }
 
@@ -532,7 +605,8 @@ static void forget_old_keys(struct victim_search *search)
     if (search->chosen == NULL)
         return;
     if (es->exec->now.boot_us < search->chosen_us + CHOSEN_US &&
-        search->reads_expiries == es->cache->policy.only_expiring &&
+        (search->next_chosen == 0 || !is_expiry_pass_outdated(search)) &&
+        search->only_expiring == es->cache->policy.only_expiring &&
         (search->reads_expiries || search->next_chosen == 0 || !is_slice_outdated(search)))
         return;
     search->has_evicted = true; /* These keys could have been evicted. */
@@ -563,6 +637,8 @@ bool victim_search_continue(struct exec_shard *es, uint64_t wanted)
     if (!begin_pass_if_due(search))
         return false;
     start_read(search, keys);
+    if (search->chosen != NULL)
+        process_chosen_keys(search, keys);
     return true;
 }
 

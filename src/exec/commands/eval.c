@@ -125,6 +125,8 @@ static const char *get_forbidden_command_error(const struct evaluation *evaluati
         return "ERR Wrong number of args calling Redis command from script";
     if ((command->flags & CMD_NOSCRIPT) != 0)
         return "ERR This Redis command is not allowed from script";
+    if (command_is_service(command) && evaluation->task->exec->limits.has_rows_in_memory)
+        return "ERR " COMMAND_NEEDS_DURABILITY;
     const char *denial =
         get_denial(evaluation, &(struct exec_inner){.session = evaluation->call->session,
                                                     .command = command,
@@ -380,19 +382,6 @@ struct callable {
     bool has_flags; /* false for a script without the line "#!lua", which may do anything */
 };
 
-/* In the memory-only mode, call_check_reply cannot undo the changes, and would leave the reply
- * truncated, which disconnects the client. */
-static void replace_truncated_reply(struct call *c, size_t reply_begin)
-{
-    if (!reply_is_truncated(&c->reply) || !c->reply.bound->is_server_limit || c->changes == 0)
-        return;
-    c->reply.bound->is_exceeded = c->is_error_counted = false;
-    c->reply.bound->size_max += REPLY_ERROR_MAX;
-    c->reply.out->size = reply_begin;
-    reply_error(&c->reply, "ERR The script was executed, but its reply needs more memory than "
-                           "maxmemory allows for one request");
-}
-
 static void execute_callable(struct call *c, const struct callable *callable, int key_count)
 {
     ASSERT(key_count >= 0 && key_count <= c->argc - 3);
@@ -426,7 +415,6 @@ static void execute_callable(struct call *c, const struct callable *callable, in
     };
     int database = c->database;
     size_t reply_begin = c->reply.out->size;
-    bool was_truncated = reply_is_truncated(&c->reply);
     task->evaluation = &evaluation;
     if (callable->script != NULL)
         script_run(callable->script, &evaluation.script);
@@ -438,8 +426,6 @@ static void execute_callable(struct call *c, const struct callable *callable, in
     if (evaluation.is_killed)
         undo_fail_task_with_reply(task, reply_begin);
     c->is_error_counted = evaluation.script.is_error_counted;
-    if (exec->is_memory_only && !was_truncated)
-        replace_truncated_reply(c, reply_begin);
     call_use_database(c, database); /* A SELECT in the script has no effect after the script. */
 }
 
@@ -579,8 +565,6 @@ static enum exec_kill kill_evaluation(struct evaluation *evaluation, bool is_fun
     if (evaluation->is_function != is_function)
         return EXEC_KILL_OTHER;
     struct txn *txn = task_txn(task);
-    if (evaluation->has_written && !task->undo.has_savepoint && txn == NULL)
-        return EXEC_KILL_REFUSED;
     evaluation->is_killed = true;
     task_note_killed_script(task, task->request->queue != NULL ? EXEC_DISCARDED "ERR " KILLED
                                                                : "ERR " KILLED);

@@ -14,9 +14,8 @@ struct script_engine *eval_script_engine(struct exec *exec);
  * numbers. */
 enum exec_kill {
     EXEC_KILL_NONE = 0,
-    EXEC_KILL_OTHER = 1,   /* SCRIPT KILL found a function, or FUNCTION KILL found a script. */
-    EXEC_KILL_REFUSED = 2, /* The script has written, and the memory-only mode cannot undo this. */
-    EXEC_KILL_DONE = 3,
+    EXEC_KILL_OTHER = 1, /* SCRIPT KILL found a function, or FUNCTION KILL found a script. */
+    EXEC_KILL_DONE = 2,
 };
 enum exec_kill eval_kill(struct exec *exec, bool is_function);
 

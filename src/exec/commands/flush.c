@@ -73,7 +73,7 @@ static bool is_present_after_swap(void *context, struct bytes key, bool *was_exp
 static void open_entry_for_databases(struct task *task, struct exec_shard *es)
 {
     open_entry_begin(es);
-    if (task->shard == es && !es->cache->is_only_copy)
+    if (task->shard == es)
         task_separate_earlier_changes(task);
     ASSERT(es->cache->is_open);
 }
@@ -178,8 +178,7 @@ static void swapdb_command(struct call *c)
     /* Each shard gets the SWAPDB of an upstream in a batch of its own. */
     if (task_of(c)->shard == NULL || (exec->shard_count > 1 && task_of(c)->request->step == NULL &&
                                       !command_is_upstream_batch(task_of(c)->request->command))) {
-        call_error(c, "ERR SWAPDB with several shards needs %s",
-                   exec->is_memory_only ? "`memory-only no`" : "`cluster-enabled no`");
+        call_error(c, "ERR SWAPDB with several shards needs `cluster-enabled no`");
         return;
     }
     if (a != b)

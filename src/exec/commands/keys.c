@@ -28,9 +28,6 @@ enum {
     CURSOR_SHIFT = 48 - SCAN_CURSOR_HASH_BITS, /* A cursor lacks these bits of an order number. */
 };
 
-_Static_assert((int)CURSOR_SHIFT <= (int)TABLE_CURSOR_ZERO_BITS,
-               "a position in the table of objects is not rounded");
-
 /* Returns the first order number of the shard. An order number is the slot of a key, followed by
  * its hash. */
 static uint64_t first_order_number(const struct exec *exec, uint32_t shard)

@@ -307,8 +307,7 @@ static void batch_command(struct call *c)
         struct upstream_position stored = following_newest_position(task->shard);
         c->shard.gate = loan_last_change_index(task->shard);
         reply_position(c, &stored, BYTES_LITERAL(""));
-    } else if (task->exec->is_memory_only ||
-               !upstream_batch_parse(c->argv[2], &application.batch)) {
+    } else if (!upstream_batch_parse(c->argv[2], &application.batch)) {
         call_error(c, "ERR the batch is malformed");
     } else if (!following_may_replace_position(task->shard, &application.batch.position)) {
         call_error(c, "ERR " EXEC_POSITION_CHANGED);

@@ -84,11 +84,11 @@ static uint64_t library_version(const struct txn *txn)
     return catalog_applied_library_version(txn_exec(txn)->shards[0].catalog);
 }
 
-/* Without a log, the attempt has all its locks already, and cannot start again. A request that
- * changes the catalog would take its own change for that of another one, so it locks shard 0. */
+/* A request that changes the catalog would take its own change for that of another one, so it locks
+ * shard 0. */
 bool txn_note_function(struct txn *txn)
 {
-    if (txn->has_function || txn_exec(txn)->is_memory_only)
+    if (txn->has_function)
         return true;
     if (txn_task(txn)->changes_catalog)
         return txn_lock_first_shard(txn);

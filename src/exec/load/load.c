@@ -21,6 +21,7 @@ enum {
      * the loop. */
     READ_NOW_MAX = 4 << 20,
     READ_NOW_COST = 4096,
+    COPY_NOW_COST = 512, /* of a row in memory, whatever its size */
     /* If a value is not in the page cache, this attempt makes the kernel read it from the disk, and
      * a helper thread waits for it. Disks are faster with many such reads at once. But if the queue
      * of the disk were full, the loop would have to wait for a place in it. Further loads are
@@ -31,8 +32,6 @@ enum {
     READS_MAX = 1000,
     /* Smaller values are read regardless of loader.reading_size; READS_MAX limits them. */
     LARGE_LOAD_SIZE = 32 << 10,
-    /* Of the objects that the loop has read itself, one of this many stays in memory. */
-    KEPT_SHARE = 8,
     LOAD_SIZE = sizeof(struct load) + 192, /* with its waiter and its buffers for a short key */
 };
 
@@ -67,6 +66,7 @@ void loader_free(struct exec *exec)
     }
     ASSERT(list_is_empty(&loader->deferred));
     buf_free(&loader->key_row);
+    buf_free(&loader->value);
     mem_free(loader);
 }
 
@@ -554,37 +554,49 @@ static void handle_key_read(struct load *load)
     (void)process_key_row(load, row.op != ROW_DELETE);
 }
 
-/* Reads the K row on the event loop, if its position is known and its file is in the page cache. So
- * the request need not wait for a helper thread. */
-static enum kv_now read_row_now(struct load *load)
+/* A K row that the event loop has tried to read. The value is valid until the next attempt. */
+struct row_now {
+    enum kv_now result;
+    struct bytes value;
+};
+
+static bool is_present(struct row_now row)
 {
-    struct loader *loader = load->es->exec->loader;
-    if (loader->read_now_left == 0 || !has_room_for_read(load->es->exec))
-        return KV_NOW_UNKNOWN;
-    enum kv_now result = shard_read_now(load->es->shard, buf_bytes(&load->key_row), &load->value);
-    size_t cost = result == KV_NOW_UNKNOWN ? 0 : READ_NOW_COST + load->value.size;
-    loader->read_now_left -= cost < loader->read_now_left ? cost : loader->read_now_left;
-    loader->has_read_now |= result == KV_NOW_READ;
-    return result;
+    return row.result == KV_NOW_READ || row.result == KV_NOW_COPIED;
 }
 
-/* Takes the K row from the row buffer or the page cache, or starts its read. Returns true if the
- * load has ended. */
-static bool fetch_key_row(struct load *load)
+/* Takes a K row from the row buffer, from a database in memory, or from the page cache if its
+ * position is known. So the request need not wait for a helper thread. */
+static struct row_now read_row_now(struct exec_shard *es, struct bytes key_row)
+{
+    struct loader *loader = es->exec->loader;
+    struct bytes value = {0};
+    enum store_found found = shard_find_buffered_row(es->shard, key_row, &value);
+    if (found != STORE_UNKNOWN)
+        return (struct row_now){found == STORE_PUT ? KV_NOW_COPIED : KV_NOW_ABSENT, value};
+    if (loader->read_now_left == 0 || !has_room_for_read(es->exec))
+        return (struct row_now){.result = KV_NOW_UNKNOWN};
+    buf_clear(&loader->value);
+    struct row_now row = {.result = shard_read_now(es->shard, key_row, &loader->value)};
+    row.value = buf_bytes(&loader->value);
+    size_t cost = row.result == KV_NOW_COPIED    ? COPY_NOW_COST
+                  : row.result == KV_NOW_UNKNOWN ? 0
+                                                 : READ_NOW_COST + row.value.size;
+    loader->read_now_left -= cost < loader->read_now_left ? cost : loader->read_now_left;
+    loader->has_read_now |= is_present(row);
+    return row;
+}
+
+/* Processes the K row, or starts its read. Returns true if the load has ended. */
+static bool fetch_key_row(struct load *load, struct row_now row)
 {
     ASSERT(load->value.size == 0 && !load->reads_body);
-    struct bytes value;
-    enum store_found found =
-        shard_find_buffered_row(load->es->shard, buf_bytes(&load->key_row), &value);
-    if (found == STORE_PUT)
-        buf_append(&load->value, value);
-    if (found != STORE_UNKNOWN)
-        return process_key_row(load, found == STORE_PUT);
-    enum kv_now result = read_row_now(load);
-    if (result == KV_NOW_READ)
-        return process_key_row(load, true);
+    if (is_present(row))
+        buf_append(&load->value, row.value);
+    if (is_present(row) || row.result == KV_NOW_ABSENT)
+        return process_key_row(load, is_present(row));
     load_start_read(load);
-    load->is_disk_read = result == KV_NOW_ON_DISK && load->is_running;
+    load->is_disk_read = row.result == KV_NOW_ON_DISK && load->is_running;
     load->es->exec->loader->disk_reads += load->is_disk_read;
     return false;
 }
@@ -661,7 +673,7 @@ static void start_deferred_read(struct load *load)
     } else if (load->keyspace != NULL && shard_fails_reads(load->es->shard)) {
         load_fail(load);
     } else if (load->object != NULL && !load->reads_body) {
-        (void)fetch_key_row(load);
+        (void)fetch_key_row(load, read_row_now(load->es, buf_bytes(&load->key_row)));
     } else {
         load_start_read(load);
     }
@@ -742,7 +754,7 @@ void loader_drop_key_read_now(struct exec_shard *es, const struct call *c)
     struct exec *exec = es->exec;
     ASSERT(exec->loader->has_read_now);
     if (exec->loader->is_memory_full && c->lookups.count == 1 && es->holder == NULL &&
-        prng_below(&exec->prng, KEPT_SHARE) != 0)
+        prng_below(&exec->prng, LOADER_KEPT_SHARE) != 0)
         exec->counters.paged_out += cache_drop_key(
             es->cache, c->shard.keyspace, c->lookups.found[0].order, c->lookups.found[0].key);
 }
@@ -772,8 +784,16 @@ struct load *loader_load_key(struct exec_shard *es, struct keyspace *keyspace, u
         return find_load(es, object);
     if (object != NULL)
         return load_elements(es, keyspace, object, needs_value);
+    struct row_now row =
+        read_row_now(es, make_key_row(&es->exec->loader->key_row, keyspace, order, key));
+    if (is_present(row) &&
+        cache_load_inline_value(es->cache, keyspace, order, key, row.value) != NULL) {
+        exec_activate(es);
+        es->exec->counters.loads++;
+        return NULL;
+    }
     struct load *load = load_new_for_key(es, keyspace, order, key, NULL, needs_value);
-    bool is_finished = fetch_key_row(load);
+    bool is_finished = fetch_key_row(load, row);
     if (!is_finished || !needs_value)
         return is_finished ? NULL : load;
     object = table_find(&keyspace->table, order, key); /* It may need its index first. */
@@ -799,13 +819,21 @@ void loader_prefetch_row(struct exec_shard *es, const struct keyspace *keyspace,
     shard_prefetch_row(es->shard, make_key_row(&es->exec->loader->key_row, keyspace, order, key));
 }
 
+/* On success, loader.value has the head. */
+static bool find_head(struct exec_shard *es, const struct keyspace *keyspace, uint64_t order,
+                      struct bytes key, uint64_t *size)
+{
+    struct loader *loader = es->exec->loader;
+    buf_clear(&loader->value);
+    return shard_find_head(es->shard, make_key_row(&loader->key_row, keyspace, order, key),
+                           &loader->value, size);
+}
+
 void loader_load_key_ahead(struct exec_shard *es, struct keyspace *keyspace, uint64_t order,
                            struct bytes key, bool is_replaced)
 {
-    struct bytes key_row = make_key_row(&es->exec->loader->key_row, keyspace, order, key), head;
     uint64_t size;
-    if (has_room_for_read(es->exec) &&
-        !(is_replaced && shard_find_head(es->shard, key_row, &head, &size)))
+    if (has_room_for_read(es->exec) && !(is_replaced && find_head(es, keyspace, order, key, &size)))
         (void)loader_load_key(es, keyspace, order, key, NULL, false);
 }
 
@@ -816,10 +844,9 @@ bool loader_load_replaced_key(struct exec_shard *es, struct keyspace *keyspace, 
 {
     struct loader *loader = es->exec->loader;
     ASSERT(loader->replaced_key.data == NULL && key.data != NULL);
-    struct bytes key_row = make_key_row(&loader->key_row, keyspace, order, key), head;
     uint64_t size;
-    if (es->cache->is_replica || !shard_find_head(es->shard, key_row, &head, &size) ||
-        cache_load_victim(es->cache, keyspace, order, key, head, size) == NULL)
+    if (es->cache->is_replica || !find_head(es, keyspace, order, key, &size) ||
+        cache_load_victim(es->cache, keyspace, order, key, buf_bytes(&loader->value), size) == NULL)
         return false;
     loader->replaced_key = key;
     loader->replaced_order = order;

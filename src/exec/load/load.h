@@ -50,6 +50,7 @@ struct loader {
     size_t reads_in_progress;
     size_t disk_reads;       /* reads in progress that the kernel has already passed to the disk */
     struct buf key_row;      /* the LevelDB key of the last key that was used without a load */
+    struct buf value;        /* its row, or the head of this row */
     size_t read_now_left;    /* bytes that the loop itself may still read in this turn */
     size_t collected_rows;   /* buffered rows that the loop has collected for reads in this turn */
     struct request *request; /* of the last command without a fiber; valid while it runs */
@@ -175,6 +176,9 @@ void loader_abandon(struct exec_shard *es, const struct keyspace *keyspace);
 /* To be called once in each turn: allows the event loop to read some values itself, which a load
  * does if this takes only microseconds (store_read_now), and to collect further buffered rows. */
 void loader_allow_reads_now(struct exec *exec);
+
+/* Of the objects that the loop can read again itself, one of this many stays in a full memory. */
+enum { LOADER_KEPT_SHARE = 8 };
 
 /* To be called after a command with one key that the event loop has read itself
  * (loader.has_read_now). If the memory is full, usually drops the object of this key. It can be

@@ -27,9 +27,8 @@ static void end_read(struct job *job)
     store_read_fini(&scan->read);
 }
 
-bool row_scan_read(struct row_scan *scan, size_t rows_max)
+static bool begin_read(struct row_scan *scan, size_t rows_max)
 {
-    struct exec_shard *es = scan->es;
     ASSERT(!scan->is_running);
     scan->read = (struct store_read){
         .from = buf_bytes(&scan->from),
@@ -39,11 +38,27 @@ bool row_scan_read(struct row_scan *scan, size_t rows_max)
         .value_size_max = scan->value_size_max,
         .heads_only = scan->kind->heads_only,
     };
-    if (worker_is_full(es->exec->readers) || !shard_read_begin(es->shard, &scan->read))
+    return shard_read_begin(scan->es->shard, &scan->read);
+}
+
+bool row_scan_read(struct row_scan *scan, size_t rows_max)
+{
+    struct exec_shard *es = scan->es;
+    if (worker_is_full(es->exec->readers) || !begin_read(scan, rows_max))
         return false;
     scan->read.job.done = end_read;
     scan->is_running = worker_submit(es->exec->readers, &scan->read.job);
     ASSERT(scan->is_running);
+    return true;
+}
+
+bool row_scan_read_now(struct row_scan *scan, size_t rows_max)
+{
+    ASSERT(!exec_is_lent(scan->es));
+    if (!begin_read(scan, rows_max))
+        return false;
+    scan->read.job.run(&scan->read.job);
+    end_read(&scan->read.job);
     return true;
 }
 

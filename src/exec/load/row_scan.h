@@ -41,6 +41,9 @@ void row_scan_fini(struct row_scan *scan); /* No read may be running. */
  * not move in memory while the read is running. */
 bool row_scan_read(struct row_scan *scan, size_t rows_max);
 
+/* The same, but the loop reads the slice and calls on_slice at once. Only for rows in memory. */
+bool row_scan_read_now(struct row_scan *scan, size_t rows_max);
+
 /* For on_slice: makes the next slice begin where this one has ended. */
 void row_scan_advance(struct row_scan *scan);
 

@@ -27,7 +27,7 @@ static void refuse_invalid_step(struct call *c)
 /* Only a faulty coordinator sends these commands to a whole participant (L11). */
 static bool check_participant(struct call *c)
 {
-    if (!cache_diverts_changes(c->shard.cache) || c->shard.cache->is_only_copy)
+    if (!cache_diverts_changes(c->shard.cache))
         refuse_invalid_step(c);
     return !c->has_failed;
 }

@@ -313,8 +313,7 @@ static void run_in_new_memory(void *context)
 {
     struct scratch *scratch = context;
     struct object_cache *cache = cache_new(scratch->types.hash_seed);
-    cache_set_shard(cache,
-                    (struct cache_shard){.last_slot = SLOT_COUNT - 1, .is_memory_only = true});
+    cache_set_shard(cache, (struct cache_shard){.last_slot = SLOT_COUNT - 1, .is_scratch = true});
     cache_set_encoding_limits(cache, &scratch->types);
     cache_set_term(cache, 1);
     cache_open_entry(cache, 1);

@@ -7,6 +7,7 @@
 #include "exec/load/load.h"
 #include "exec/paging/conversion.h"
 #include "exec/paging/search.h"
+#include "exec/state/settings.h"
 
 enum {
     /* A smaller value is loaded in about a millisecond, and never gets an index by its size. */
@@ -61,7 +62,7 @@ static struct shard_paging *paging_of(const struct exec_shard *es)
 
 static uint64_t share_of_memory(const struct exec *exec, uint64_t share)
 {
-    uint64_t size = exec->limits.memory_max / share;
+    uint64_t size = exec_object_memory_max(exec) / share;
     return size > PAGED_SIZE_MIN ? size : PAGED_SIZE_MIN;
 }
 
@@ -80,10 +81,11 @@ static struct paging_policy choose_sizes(const struct exec *exec)
         return (struct paging_policy){
             .cache_min = UINT64_MAX, .cold_min = UINT64_MAX, .kept_min = UINT64_MAX};
     uint64_t data_size = counters_data_size(exec), large = share_of_memory(exec, SHARE_IF_DATA_FIT);
-    bool fits = data_size <= limits->memory_max;
+    bool fits = data_size <= exec_object_memory_max(exec);
     policy.cache_min = fits ? large : share_of_memory(exec, SHARE_IF_DATA_EXCEED);
     policy.cold_min = fits ? large : PAGED_SIZE_MIN;
-    policy.kept_min = (data_size <= limits->memory_max / 2 ? large : PAGED_SIZE_MIN) / KEPT_SHARE;
+    policy.kept_min =
+        (data_size <= exec_object_memory_max(exec) / 2 ? large : PAGED_SIZE_MIN) / KEPT_SHARE;
     return policy;
 }
 
@@ -95,7 +97,7 @@ uint64_t paging_large_value_max(const struct exec *exec)
 static struct paging_policy choose_policy(const struct exec *exec, bool is_stopping)
 {
     struct paging_policy policy = choose_sizes(exec);
-    policy.converts = !exec->is_memory_only && exec->refusal.error == NULL && !is_stopping;
+    policy.converts = exec->refusal.error == NULL && !is_stopping;
     policy.string_loaded_max = paging_large_value_max(exec);
     policy.string_min =
         policy.cold_min < policy.string_loaded_max ? policy.cold_min : policy.string_loaded_max;

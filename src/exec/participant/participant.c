@@ -8,11 +8,11 @@
 #include "data/keyspace/watch.h"
 #include "exec/load/load.h"
 #include "exec/participant/chains.h"
+#include "exec/participant/dependencies.h"
 #include "exec/participant/remote_waiters.h"
 #include "exec/participant/step.h"
 #include "exec/participant/upstream_position.h"
 #include "exec/state/open_entry.h"
-#include "exec/participant/dependencies.h"
 
 static uint64_t hash_of_participant(struct txn_id id, uint32_t shard)
 {
@@ -153,15 +153,10 @@ static void begin_chain(const struct participant *participant)
 
 /* ---- aborting ---- */
 
-/* The memory-only mode cannot undo (exec/task/undo.h). Its participants write only in the first
- * shard, and their changes stay. */
 static void drop_changes(struct participant *participant)
 {
     struct exec_shard *es = shard_of_participant(participant);
-    if (es->cache->is_only_copy) {
-        notify_watches(participant);
-        release_changes(participant, 0);
-    } else if (participant->held.is_whole) {
+    if (participant->held.is_whole) {
         if (cache_has_changes(es->cache)) {
             loader_abandon(es, NULL);
             cache_undo_open_entry(es->cache);
@@ -177,8 +172,7 @@ static void drop_changes(struct participant *participant)
 static void try_to_end(struct participant *participant)
 {
     if (step_has_task(participant->step) || held_has_objects(&participant->held)) {
-        if (!exec_leads(shard_of_participant(participant)) ||
-            !take_shard(participant, shard_of_participant(participant)->exec->is_memory_only))
+        if (!exec_leads(shard_of_participant(participant)) || !take_shard(participant, false))
             return;
         drop_changes(participant);
     }
@@ -296,8 +290,6 @@ void participant_prepare(struct participant *participant)
     remote_waiters_note_last_step(shard_of_participant(participant), participant->locks.owner.age);
     if (!is_ready)
         participant_abort(participant, TXN_LOST, bytes_of(NULL, 0));
-    else if (participant->has_changes && exec->is_memory_only)
-        participant_abort(participant, TXN_REFUSED, BYTES_LITERAL(CALL_CROSS_SLOT));
     else
         enter_waiting_state(participant, PARTICIPANT_ASKED);
 }

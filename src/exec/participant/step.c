@@ -691,7 +691,7 @@ static void append_result(struct task *task, uint8_t flags)
 
 static bool is_described(const struct step *step)
 {
-    return (step->input.flags & TXN_DESCRIBED) != 0 && !step->es->exec->is_memory_only;
+    return (step->input.flags & TXN_DESCRIBED) != 0;
 }
 
 static void send_results(struct step *step)

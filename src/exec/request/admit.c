@@ -8,13 +8,13 @@
 #include "exec/catalog/following.h"
 #include "exec/load/load.h"
 #include "exec/replica/freshness.h"
+#include "exec/request/follower_reads.h"
 #include "exec/request/prepare.h"
 #include "exec/request/route.h"
 #include "exec/state/leader.h"
 #include "exec/state/state.h"
 #include "exec/task/task.h"
 #include "router/slots/router.h"
-#include "exec/request/follower_reads.h"
 
 /* ---- creating a struct admission ---- */
 

@@ -15,7 +15,6 @@
 #include "base/util/hash.h"
 #include "base/util/mutants.h"
 #include "commands/core/call_run.h"
-#include "exec/background/evict.h"
 #include "exec/load/load.h"
 #include "exec/state/block.h"
 #include "exec/state/open_entry.h"
@@ -127,11 +126,14 @@ static bool has_too_many_tokens(const struct exec_shard *es)
     return cache_keyspace(es->cache, KEYSPACE_TOKENS)->keys >= (int64_t)es->exec->limits.tokens_max;
 }
 
-/* In the memory-only mode, tokens cannot be paged out. */
+/* Tokens are never evicted. If their rows are in memory, they must leave room for the keys. */
 static bool lacks_token_memory(const struct exec_shard *es)
 {
-    return es->cache->is_only_copy && cache_keyspace(es->cache, KEYSPACE_TOKENS)->keys > 0 &&
-           cache_token_memory(es->cache) >= evict_token_memory_max(es);
+    enum { TOKEN_SHARE = 4 };
+    const struct exec_limits *limits = &es->exec->limits;
+    return limits->has_rows_in_memory &&
+           (uint64_t)cache_keyspace(es->cache, KEYSPACE_TOKENS)->size >
+               limits->memory_max / TOKEN_SHARE / es->exec->shard_count;
 }
 
 enum once_state once_check_token(struct exec_shard *es, struct request *request, uint64_t *gate)

@@ -365,7 +365,7 @@ static void execute_request(struct task *task, struct deferred_commands *deferre
         multi_run(task, deferred);
     else
         over_shards_run_command(task);
-    if (!task->is_aborted && !task_has_failed(task) && !task->exec->is_memory_only)
+    if (!task->is_aborted && !task_has_failed(task))
         call_check_reply(c, reply_begin);
     if (c->fails_task)
         undo_fail_task_with_reply(task, reply_begin);
@@ -416,13 +416,6 @@ static bool run_attempt(struct task *task)
     prepare_call(task);
     if (request->token != NULL && !(txn_lock_first_shard(txn) && is_token_new(task)))
         return false;
-    if (task->exec
-            ->is_memory_only) { /* The first participant cannot undo, so nothing starts again. */
-        if (!txn_lock_declared(txn))
-            return false;
-        if (request_may_write(request))
-            task->lost_text = "INDETERMINATE A shard lost its leader during EXEC";
-    }
     once_begin(&once, request, &task->call);
     struct deferred_commands deferred = {0};
     execute_request(task, &deferred);
@@ -442,6 +435,18 @@ static void discard_attempt(struct task *task)
     prepare_call(task);
 }
 
+/* The writes of a pipeline need not be atomic. On contended keys, they are faster one by one. */
+static bool give_up_batch(struct task *task, int failed_attempts)
+{
+    enum { BATCH_ATTEMPTS_MAX = 3 };
+    const struct request *request = task->request;
+    if (failed_attempts < BATCH_ATTEMPTS_MAX || request->origin == NULL ||
+        !request->origin->must_not_wake || !request_may_write(request))
+        return false;
+    undo_fail_task(task, BYTES_LITERAL(REPORT_CONTENDED));
+    return true;
+}
+
 static void run_attempts(struct task *task)
 {
     struct txn *txn = task_txn(task);
@@ -449,9 +454,9 @@ static void run_attempts(struct task *task)
     bool is_committed;
     if (may_share_attempts(task))
         txn_allow_groups(txn);
-    while (!(is_committed = run_attempt(task))) {
+    for (int failed = 1; !(is_committed = run_attempt(task)); failed++) {
         discard_attempt(task);
-        if (!txn_restart(txn))
+        if (!txn_restart(txn) || give_up_batch(task, failed))
             break;
         reports_drop_held(task);
     }

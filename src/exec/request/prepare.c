@@ -4,11 +4,11 @@
 #include "data/keyspace/watch.h"
 #include "exec/load/batch_preload.h"
 #include "exec/load/load.h"
+#include "exec/request/follower_reads.h"
 #include "exec/request/route.h"
 #include "exec/state/events.h"
 #include "exec/state/open_entry.h"
 #include "exec/state/state.h"
-#include "exec/request/follower_reads.h"
 
 /* Of each queued command, this many keys are loaded before the task. Further keys are loaded when
  * the command runs. */

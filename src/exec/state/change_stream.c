@@ -10,7 +10,7 @@ enum { DATA_SIZE = 16 };
 
 void change_stream_set(struct exec *exec, struct change_stream_setting setting)
 {
-    if (exec->is_memory_only || setting.version <= exec->change_stream.version)
+    if (setting.version <= exec->change_stream.version)
         return;
     exec->change_stream = setting;
     active_set_request_turn_of_all(exec->replicas->active_set);

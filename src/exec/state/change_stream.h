@@ -28,7 +28,7 @@ struct shard_change_stream {
 
 /* To be called on every node with the same setting. Each shard that this node leads, now or later,
  * proposes one entry that stores the setting. If the setting turns the stream on, that entry is the
- * first with a C row. Does nothing in the memory-only mode. */
+ * first with a C row. */
 void change_stream_set(struct exec *exec, struct change_stream_setting setting);
 
 /* change_stream_must_be_stored returns whether the shard has an older setting than this node.

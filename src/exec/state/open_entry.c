@@ -78,13 +78,11 @@ void open_entry_encode(struct exec_shard *es, struct object_cache *cache, struct
 {
     ASSERT(cache->is_open && payload->size == 0);
     bool has_content = open_entry_has_content(es, cache);
-    bool has_rows = has_changes_or_effects(es, cache) && !cache->is_only_copy;
+    bool has_rows = has_changes_or_effects(es, cache);
     begin_payload(es, has_rows ? cache->open_size : 0, payload);
-    cache->names_changed_keys = es->exec->tracks_changes;
     cache_clear_savepoint(cache);
     cache_close_entry(cache, payload);
-    /* Only an entry without content may be discarded, because replies wait for all others. In the
-     * memory-only mode, an entry with changes may have no rows. */
+    /* Only an entry without content may be discarded, because replies wait for all others. */
     size_t empty_size =
         ENTRY_STAMP_SIZE + (cache_has_change_stream(cache) ? CHANGES_ROW_SIZE_MIN : 0);
     ASSERT(payload->size > ENTRY_STAMP_SIZE || !has_rows);

@@ -81,9 +81,21 @@ void exec_set_limits(struct exec *exec, struct exec_limits limits)
     active_set_request_turn_of_all(exec->replicas->active_set);
 }
 
+/* If the rows are in memory, each object is a second copy, which only saves time. Both copies
+ * together may have half of the limit, so all objects fit until the data have a quarter. */
+uint64_t exec_object_memory_max(const struct exec *exec)
+{
+    enum { LEAST_SHARE = 32 };
+    uint64_t max = exec->limits.memory_max;
+    if (!exec->limits.has_rows_in_memory)
+        return max;
+    uint64_t data_size = counters_data_size(exec), both_max = max / 2;
+    return max / LEAST_SHARE + (data_size < both_max ? both_max - data_size : 0);
+}
+
 bool exec_has_transactions(const struct exec *exec)
 {
-    return exec->shard_count > 1 && !exec->limits.is_cluster && !exec->is_memory_only;
+    return exec->shard_count > 1 && !exec->limits.is_cluster;
 }
 
 void exec_refuse_writes(struct exec *exec, const char *error, size_t deletes_max)
@@ -105,7 +117,7 @@ void exec_refuse_writes(struct exec *exec, const char *error, size_t deletes_max
 
 void exec_limit_changes(struct exec *exec, size_t size_max)
 {
-    exec->env.change_size_max = exec->is_memory_only ? 0 : size_max;
+    exec->env.change_size_max = size_max;
     exec->env.turn_cost = 0;
 }
 

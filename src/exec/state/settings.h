@@ -11,8 +11,11 @@ struct replicas;
 struct tls;
 
 /* Returns whether there are several shards, and a request may use the keys of any of them (L13).
- * Otherwise such a request gets CROSSSLOT: with `cluster-enabled yes` or `memory-only yes`. */
+ * Otherwise such a request gets CROSSSLOT: with `cluster-enabled yes`. */
 bool exec_has_transactions(const struct exec *exec);
+
+/* Returns the memory above which objects are paged out. */
+uint64_t exec_object_memory_max(const struct exec *exec);
 
 /* CLIENT PAUSE: while is_on is true, expired keys are not deleted. Reads treat them as missing. */
 void exec_keep_expired_keys(struct exec *exec, bool is_on);
@@ -50,8 +53,10 @@ struct exec_limits {
     uint64_t data_max;
     /* Keys are evicted when the objects exceed memory_max. Otherwise objects are paged out. */
     bool evicts_from_memory;
+    bool has_rows_in_memory; /* The store has no disk, so the rows are a part of memory_max. Never
+                                changes. */
     struct cache_policy policy;
-    bool keeps_warm;         /* the directive warm-keys; false in the memory-only mode */
+    bool keeps_warm;         /* the directive warm-keys */
     uint64_t paged_size_min; /* the directive paged-value-min */
     uint32_t page_rows_max;  /* the directive page-max-elements; 0: the default */
     /* Commands with at least this much work run on a helper thread (commands/core/call.h). 0:
@@ -114,7 +119,6 @@ struct exec_options {
     struct exec_warm_options warm;
     struct log *log;
     struct exec_limits limits;
-    bool is_memory_only; /* the directive memory-only: no rows are written or read */
     /* A clock that may be read at any time, for time measurement. NULL in simulators. */
     uint64_t (*measure_us)(void);
 };

@@ -18,11 +18,12 @@ static void init_shard(struct exec *exec, const struct exec_options *options, ui
     es->watches = es->cache->signals.watches;
     es->waiters = es->cache->signals.waiters;
     struct slot_range slots = slot_map_range(exec->slot_map, id);
-    cache_set_shard(es->cache, (struct cache_shard){.slot_rules = exec->slot_map->rules,
-                                                    .first_slot = slots.first,
-                                                    .last_slot = slots.last,
-                                                    .applied_index = shard_applied_index(es->shard),
-                                                    .is_memory_only = options->is_memory_only});
+    cache_set_shard(es->cache,
+                    (struct cache_shard){.slot_rules = exec->slot_map->rules,
+                                         .first_slot = slots.first,
+                                         .last_slot = slots.last,
+                                         .applied_index = shard_applied_index(es->shard),
+                                         .has_rows_in_memory = options->limits.has_rows_in_memory});
     locking_init(es);
     list_init(&es->queue);
 }
@@ -43,7 +44,6 @@ struct exec *exec_state_new(const struct exec_options *options, struct call_env 
     exec->log = options->log;
     exec->slot_map = options->slot_map;
     exec->hash_seed = options->hash_seed;
-    exec->is_memory_only = options->is_memory_only;
     exec->measure_us = options->measure_us;
     exec->prng = prng_init(options->seed);
     exec->env = env;

@@ -87,7 +87,6 @@ struct exec {
     struct log *log;
     uint64_t hash_seed; /* hash seed of the cluster */
     const struct slot_map *slot_map;
-    bool is_memory_only;
     bool has_forwarding; /* The server forwards requests for shards of other nodes. */
     /* A clock for the task time of scripts; NULL: scripts are never suspended. */
     uint64_t (*measure_us)(void);

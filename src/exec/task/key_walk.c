@@ -13,9 +13,6 @@
 
 enum { LARGE_SLICE = 1000 }; /* number of objects that take about a tenth of a millisecond */
 
-_Static_assert(ROW_KEY_HASH_MAX == (1ULL << TABLE_CURSOR_BITS) - 1,
-               "a position in the table takes the place of a hash in an order number");
-
 /* A key with a change that is not applied yet. It is used instead of the K row of the same key. */
 struct unapplied_key {
     uint64_t order;
@@ -208,63 +205,6 @@ static void set_slice_end(struct key_slice *slice, const struct unapplied_keys *
     ASSERT(!unapplied->is_cut || (!slice->is_complete && slice->next <= unapplied->next));
 }
 
-/* ---- the memory-only mode ---- */
-
-/* Also waits for the next turn before a large slice, so that KEYS does not block the loop. */
-static bool wait_for_objects(struct task *task, const struct exec_shard *es, size_t keys_max)
-{
-    if (keys_max >= LARGE_SLICE &&
-        task_wait_for_next_turn(task, TASK_KEEPS_NOTHING) == TASK_ABORTED)
-        return false;
-    return wait_for_other_tasks(task, es);
-}
-
-/* Copies type, expiry and name of the objects into the slice. Skips tombstones. */
-static void copy_objects(struct key_slice *slice, const struct buf *objects)
-{
-    ASSERT(slice->keys == NULL && slice->names.size == 0);
-    size_t count = objects->size / sizeof(struct object *);
-    slice->keys = mem_alloc((count + 1) * sizeof(*slice->keys));
-    for (size_t i = 0; i < count; i++) {
-        const struct object *object;
-        memcpy(&object, objects->data + i * sizeof(struct object *), sizeof(struct object *));
-        if (!object_is_present(object))
-            continue;
-        struct bytes key = object_key(object);
-        buf_append(&slice->names, key);
-        slice->keys[slice->count++] = (struct walked_key){
-            .order = object->order,
-            .key = bytes_of(NULL, key.size),
-            .type = object->type,
-            .expire_ms = object_expire_ms(object),
-        };
-    }
-    /* The names have moved while the buffer grew, so the pointers are set last. */
-    const uint8_t *name = slice->names.data;
-    for (size_t i = 0; i < slice->count; i++) {
-        slice->keys[i].key.data = name;
-        name += slice->keys[i].key.size;
-    }
-}
-
-/* Reads a slice from the table of objects, which contains all keys. */
-static bool read_slice_of_objects(struct task *task, struct exec_shard *es, int database,
-                                  uint64_t from, size_t keys_max, struct key_slice *slice)
-{
-    ASSERT(es->cache->is_only_copy);
-    if (!wait_for_objects(task, es, keys_max))
-        return false;
-    const struct keyspace *keyspace = cache_keyspace(es->cache, database);
-    uint64_t slot_bits = from & ~ROW_KEY_HASH_MAX, cursor = from & ROW_KEY_HASH_MAX;
-    struct buf objects = {0};
-    slice->is_complete = !table_read_slice(&keyspace->table, &cursor, keys_max, &objects);
-    slice->next = slot_bits | cursor;
-    copy_objects(slice, &objects);
-    buf_free(&objects);
-    outcome_add_gate(task, es, cache_last_change_index(es->cache));
-    return true;
-}
-
 bool key_slice_read(struct task *task, struct exec_shard *es, int database, uint64_t from,
                     size_t keys_max, struct key_slice *slice)
 {
@@ -274,8 +214,6 @@ bool key_slice_read(struct task *task, struct exec_shard *es, int database, uint
     *slice = (struct key_slice){0};
     if (!wait_for_other_tasks(task, es))
         return false;
-    if (es->cache->is_only_copy)
-        return read_slice_of_objects(task, es, database, from, keys_max, slice);
     struct buf low = {0}, high = {0};
     struct walk walk;
     if (!begin_database_walk(&walk, task, es, database, from, keys_max, &low, &high)) {

@@ -1,8 +1,5 @@
 /* Reads the keys of a database in slices, in the order of their K rows. A slice combines the rows
- * of LevelDB and of the row buffer with the changes in memory that are not applied yet.
- *
- * In the memory-only mode there are no K rows. The slices then come from the table of objects and
- * have the order of that table: see key_slice_read. */
+ * of LevelDB and of the row buffer with the changes in memory that are not applied yet. */
 #pragma once
 
 #include "exec/task/walk.h"
@@ -31,11 +28,7 @@ struct key_slice {
 /* Reads about keys_max keys of the database, starting at the order number `from`. The keys are
  * sorted by their order number. Suspends the task meanwhile. The reply of the task then waits for
  * all changes that the shard had at that moment. Returns false and an empty slice if the rows could
- * not be read or if the leadership of the shard was lost meanwhile.
- *
- * In the memory-only mode the keys are not sorted, and the lower 48 bits of `from` are a position
- * in the table. So a caller that needs only some slots has to begin at the lowest hash of any slot
- * of the shard, read all slices, and ignore the keys of other slots. */
+ * not be read or if the leadership of the shard was lost meanwhile. */
 MUST_USE bool key_slice_read(struct task *task, struct exec_shard *es, int database, uint64_t from,
                              size_t keys_max, struct key_slice *slice);
 void key_slice_free(struct key_slice *slice);

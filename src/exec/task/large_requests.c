@@ -35,8 +35,8 @@ bool large_requests_are_running(const struct exec *exec)
 /* A step has the turn of its coordinator, and an import has a limit of its own. */
 bool large_requests_may_delay(const struct exec *exec, const struct request *request)
 {
-    return exec->shard_count > 1 && !exec->is_memory_only && !request->wait.large.has_begun &&
-           request->step == NULL && (request->command->runs & RUN_INTERNAL) == 0 &&
+    return exec->shard_count > 1 && !request->wait.large.has_begun && request->step == NULL &&
+           (request->command->runs & RUN_INTERNAL) == 0 &&
            (request->command->flags & CMD_BLOCKING) == 0;
 }
 

@@ -219,15 +219,14 @@ bool task_find_inner_command(const struct request *request, struct queued *inner
 }
 
 /* Returns whether the task may fail after a part of its changes. A single command does this only
- * after a page fault, which cannot happen in the memory-only mode. */
+ * after a page fault. */
 static bool may_need_undo(const struct task *task)
 {
     const struct request *request = task->request;
     uint32_t runs = request->command->runs;
     if (request->queue != NULL || (runs & RUN_SCRIPT) != 0)
         return true;
-    return task->is_exclusive && !task->exec->is_memory_only &&
-           (runs & (RUN_ALL_SHARDS | RUN_CHANGES_CATALOG)) == 0;
+    return task->is_exclusive && (runs & (RUN_ALL_SHARDS | RUN_CHANGES_CATALOG)) == 0;
 }
 
 /* Separates the changes of the task from those of earlier requests. A task with one shard notes

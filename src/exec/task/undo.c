@@ -14,8 +14,6 @@ void undo_set_savepoint(struct task *task)
 {
     struct exec_shard *es = task->shard;
     ASSERT(es->cache->is_open && !task->is_replica);
-    if (es->cache->is_only_copy)
-        return;
     /* A log entry that changes the catalog or databases cannot be divided later. */
     if (cache_may_set_savepoint(es->cache) && !task->changes_catalog) {
         cache_set_savepoint(es->cache);

@@ -8,9 +8,7 @@
  * again from their rows (L7). Before that, the changes of earlier requests are proposed as an entry
  * of their own (data/keyspace/cache_savepoint.c) and applied. Events, messages and notifications of
  * watches are held back until the task ends. Blocked requests may be woken, but find their keys
- * unchanged.
- *
- * The memory-only mode has no rows. There a task can fail only until it has changed data. */
+ * unchanged. */
 #pragma once
 
 #include "exec/task/task.h"

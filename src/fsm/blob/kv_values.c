@@ -15,8 +15,6 @@
 #include "fsm/blob/kv_values_state.h"
 
 enum {
-    /* Smaller values cost less in LevelDB than the pointer, the index entry and the extra read. */
-    VALUE_SIZE_MIN = 512,
     BLOCK_SIZE = 1 << 20,
     FILE_SIZE = 16 << 20,
     FILES_MAX = 768,
@@ -203,15 +201,10 @@ static void put_large_value(struct values_batch *batch, struct bytes key, struct
         write_block(batch);
 }
 
-/* True for the K rows that scans and sweeps must read completely. The K row of a string begins with
- * all that they need. The others have an object id, or contain a value of at most 512 bytes whose
- * size and expiry are in other places. */
+/* True for the K rows that scans and sweeps must read completely. */
 static bool has_long_head(struct bytes key, struct bytes value)
 {
-    uint64_t object;
-    bool is_key = key.data[0] == ROW_KIND_KEY;
-    return is_key && (!row_value_is_string(value) ||
-                      (row_value_read_object_id(value, &object) && object != 0));
+    return key.data[0] == ROW_KIND_KEY && !row_value_has_short_head(value);
 }
 
 /* A small value is also stored in a blob file if it looks like a pointer. Otherwise a reader could
@@ -796,7 +789,7 @@ struct kv_env *kv_values_new(struct disk *disk, struct kv_env *inner,
     if (options != NULL)
         env->options = *options;
     if (env->options.value_size_min == 0)
-        env->options.value_size_min = VALUE_SIZE_MIN;
+        env->options.value_size_min = KV_LARGE_VALUE_MIN;
     if (env->options.file_size == 0)
         env->options.file_size = FILE_SIZE;
     if (env->options.block_size == 0)

@@ -56,7 +56,7 @@ enum kv_err values_write_early(struct kv_batch *batch);
 
 /* The functions of kv_ops that the event loop calls. */
 enum kv_now values_get_now(struct kv *kv, struct bytes key, struct buf *out);
-bool values_head_now(struct kv *kv, struct bytes key, struct bytes *head, uint64_t *value_size);
+bool values_head_now(struct kv *kv, struct bytes key, struct buf *head, uint64_t *value_size);
 void values_prefetch(struct kv *kv, struct bytes key);
 
 /* Makes the next slices examine each file, unless too few rows have changed since the last time. */

@@ -162,20 +162,24 @@ static int compare_keys(const void *left, const void *right)
 }
 
 /* The index has passed its checksum, so an incomplete entry means that the writer had a bug. The
- * remaining values would then count as dead, so the caller compares the number of entries.
- *
- * A flush writes most values in descending order of their keys. But LevelDB finds the next higher
- * key in a tenth of the time that it needs for any other key. */
-static void sort_entries(struct value_index *index)
+ * remaining values would then count as dead, so the caller compares the number of entries. */
+static void decode_entries(struct value_index *index)
 {
     struct fields fields = fields_of(buf_bytes(&index->entries));
     struct value_entry entry;
-    buf_clear(&index->sorted);
+    buf_clear(&index->decoded);
     for (uint64_t offset = index->begin; read_entry(&fields, offset, &entry); offset += entry.size)
-        buf_append(&index->sorted, bytes_of(&entry, sizeof(entry)));
+        buf_append(&index->decoded, bytes_of(&entry, sizeof(entry)));
     index->next = 0;
-    if (index->sorted.size > 0)
-        qsort(index->sorted.data, index->sorted.size / sizeof(entry), sizeof(entry), compare_keys);
+}
+
+/* A flush writes most values in descending order of their keys. But LevelDB finds the next higher
+ * key in a tenth of the time that it needs for any other key. */
+void value_index_sort(struct value_index *index)
+{
+    const size_t size = sizeof(struct value_entry);
+    if (index->decoded.size > 0)
+        qsort(index->decoded.data, index->decoded.size / size, size, compare_keys);
 }
 
 enum kv_err value_index_read(struct disk_file *file, uint64_t end, struct value_index *index)
@@ -193,17 +197,17 @@ enum kv_err value_index_read(struct disk_file *file, uint64_t end, struct value_
         return KV_DAMAGED;
     index->begin = trailer.begin;
     index->count = trailer.count;
-    sort_entries(index);
+    decode_entries(index);
     return KV_OK;
 }
 
 bool value_index_next(struct value_index *index, struct value_entry *entry)
 {
     size_t at = index->next * sizeof(*entry);
-    ASSERT(at <= index->sorted.size);
-    if (at == index->sorted.size)
+    ASSERT(at <= index->decoded.size);
+    if (at == index->decoded.size)
         return false;
-    memcpy(entry, index->sorted.data + at, sizeof(*entry));
+    memcpy(entry, index->decoded.data + at, sizeof(*entry));
     index->next++;
     return true;
 }
@@ -211,5 +215,5 @@ bool value_index_next(struct value_index *index, struct value_entry *entry)
 void value_index_free(struct value_index *index)
 {
     buf_free(&index->entries);
-    buf_free(&index->sorted);
+    buf_free(&index->decoded);
 }

@@ -60,8 +60,8 @@ struct value_index {
     uint64_t begin; /* offset of the first value, and end of the block before */
     uint32_t count; /* number of values */
     struct buf entries;
-    struct buf sorted; /* array of struct value_entry, in ascending order of the keys */
-    size_t next;       /* number of entries that value_index_next has returned */
+    struct buf decoded; /* array of struct value_entry */
+    size_t next;        /* number of entries that value_index_next has returned */
 };
 
 struct value_entry {
@@ -76,7 +76,8 @@ struct value_entry {
 enum kv_err value_block_find_begin(struct disk_file *file, uint64_t end, uint64_t *begin);
 /* Reads and verifies the index of the block that ends at `end`. */
 enum kv_err value_index_read(struct disk_file *file, uint64_t end, struct value_index *index);
-/* Returns the next entry in ascending order of the keys. The entry borrows its key from the index.
+void value_index_sort(struct value_index *index); /* by ascending keys */
+/* Returns the next entry. The entry borrows its key from the index.
  * Returns false after the last one. */
 bool value_index_next(struct value_index *index, struct value_entry *entry);
 void value_index_free(struct value_index *index);

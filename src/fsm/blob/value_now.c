@@ -12,13 +12,13 @@ enum kv_now values_get_now(struct kv *kv, struct bytes key, struct buf *out)
 }
 
 /* A position has no room for an expiry, so only the head of a string without one is known. */
-bool values_head_now(struct kv *kv, struct bytes key, struct bytes *head, uint64_t *value_size)
+bool values_head_now(struct kv *kv, struct bytes key, struct buf *head, uint64_t *value_size)
 {
     struct values_kv *self = kv_of(kv);
     struct value_place place;
     if (!value_positions_find(self->positions, self->number, key, &place) || !place.is_plain)
         return false;
-    *head = VALUE_PLAIN_HEAD;
+    buf_append(head, VALUE_PLAIN_HEAD);
     *value_size = place.size;
     return true;
 }

@@ -14,7 +14,10 @@
 
 enum {
     SAMPLE_SIZE = 128,
-    BLOCKS_PER_SAMPLE = 32, /* So a file of the usual size has each full block in its sample. */
+    VALUES_PER_BLOCK = 4, /* So a file of the usual size has each full block in its sample. */
+    /* While clients write, most files are far from their limit, and a small sample shows that. */
+    FIRST_SAMPLE_SIZE = 16,
+    FIRST_SAMPLE_MARGIN = 15, /* percent */
     /* A file is rewritten if this part of its values is dead, in percent. While clients write new
      * values, each copy adds to the load of the disk, so it must free much. While they mostly
      * delete, the disk may be full, so every freed byte counts. Small files on a large disk can
@@ -34,57 +37,84 @@ enum {
      * a flush of flush-bytes adds. */
     SLICE_SIZE = 16 << 20,
     INDEX_COST = 32 << 10, /* reading an index costs as much as copying this many bytes */
-    STEPS_MAX = 8,         /* a seek costs as much as about this many steps of an iterator */
+    LOOKUPS_IN_A_ROW = 64,
+    STEPS_MAX = 8, /* a seek costs as much as about this many steps of an iterator */
 };
 
-/* Finds keys in LevelDB. Most keys of a block ascend, and often they are close together. */
+/* Finds keys in LevelDB. The keys of a block ascend. An iterator is fastest while they are close
+ * together. Otherwise single lookups are, because they skip most tables, and no deleted rows. */
 struct finder {
-    const struct kv_ops *ops;
+    struct kv *kv;
     struct kv_iterator *iterator;
     uint64_t mark;
-    struct bytes last; /* the key that was searched last; empty: none */
+    struct bytes last;     /* the key at which the iterator is; empty: none */
+    uint32_t lookups_left; /* before the iterator is tried again */
+    struct buf value;
+    enum kv_err err; /* of a single lookup */
+    struct buf *error;
 };
 
-static void move_to_key(struct finder *finder, struct bytes wanted)
+/* Returns false if the key is too far away. */
+static bool move_to_key(struct finder *finder, struct bytes wanted)
 {
-    struct bytes key;
-    struct bytes value;
-    bool is_ahead = finder->last.size > 0 && bytes_compare(finder->last, wanted) < 0;
+    const struct kv_ops *ops = finder->kv->ops;
+    struct bytes key, value;
+    if (finder->last.size == 0 || bytes_compare(finder->last, wanted) >= 0)
+        ops->seek(finder->iterator, wanted);
     finder->last = wanted;
-    for (int i = 0; is_ahead && i < STEPS_MAX; i++) {
-        if (!finder->ops->row(finder->iterator, &key, &value) || bytes_compare(key, wanted) >= 0)
-            return;
-        finder->ops->next(finder->iterator);
+    for (int i = 0; i < STEPS_MAX; i++) {
+        if (!ops->row(finder->iterator, &key, &value) || bytes_compare(key, wanted) >= 0)
+            return true;
+        ops->next(finder->iterator);
     }
-    finder->ops->seek(finder->iterator, wanted);
+    finder->last = (struct bytes){0};
+    finder->lookups_left = LOOKUPS_IN_A_ROW;
+    return false;
+}
+
+/* After an error, which finder_free returns, the result has no meaning. */
+static bool find_row(struct finder *finder, struct bytes wanted, struct bytes *value)
+{
+    const struct kv_ops *ops = finder->kv->ops;
+    struct bytes key;
+    if (finder->lookups_left == 0 && move_to_key(finder, wanted))
+        return ops->row(finder->iterator, &key, value) && bytes_equal(key, wanted);
+    bool exists = false;
+    finder->lookups_left--;
+    buf_clear(&finder->value);
+    if (finder->err == KV_OK)
+        finder->err = ops->get(finder->kv, NULL, wanted, &finder->value, &exists, finder->error);
+    *value = buf_bytes(&finder->value);
+    return exists;
 }
 
 /* Returns true if LevelDB points to the value of the entry. */
 static bool is_alive(struct finder *finder, uint32_t file, const struct value_entry *entry)
 {
-    struct bytes key;
     struct bytes value;
-    move_to_key(finder, entry->key);
-    if (!finder->ops->row(finder->iterator, &key, &value) || !bytes_equal(key, entry->key) ||
-        !value_is_pointer(finder->mark, value))
+    if (!find_row(finder, entry->key, &value) || !value_is_pointer(finder->mark, value))
         return false;
     struct value_place place = value_pointer_decode(value);
     return (place.file == file && place.offset == entry->offset) ||
            NODE_MUTANT(moved_values_return);
 }
 
-static struct finder finder_new(struct values_kv *self)
+static struct finder finder_new(struct values_kv *self, struct buf *error)
 {
-    struct finder finder = {.ops = self->inner->ops, .mark = self->mark};
-    finder.iterator = finder.ops->iterator_new(self->inner, NULL);
-    return finder;
+    return (struct finder){.kv = self->inner,
+                           .iterator = self->inner->ops->iterator_new(self->inner, NULL),
+                           .mark = self->mark,
+                           .error = error};
 }
 
-static enum kv_err finder_free(struct finder *finder, enum kv_err err, struct buf *error)
+static enum kv_err finder_free(struct finder *finder, enum kv_err err)
 {
     if (err == KV_OK)
-        err = finder->ops->iterator_err(finder->iterator, error);
-    finder->ops->iterator_free(finder->iterator);
+        err = finder->err;
+    if (err == KV_OK)
+        err = finder->kv->ops->iterator_err(finder->iterator, finder->error);
+    finder->kv->ops->iterator_free(finder->iterator);
+    buf_free(&finder->value);
     return err;
 }
 
@@ -214,7 +244,7 @@ static void sample_index(struct finder *finder, uint32_t file, struct value_inde
                          double factor, struct strata *values, struct sample *sample)
 {
     struct value_entry entry;
-    finder->last = (struct bytes){0};
+    finder->lookups_left = UINT32_MAX; /* The keys of a sample are far apart. */
     while (value_index_next(index, &entry)) {
         uint64_t weight =
             weigh_item(values, (uint64_t)((double)(entry.size + entry.key.size) * factor));
@@ -226,15 +256,16 @@ static void sample_index(struct finder *finder, uint32_t file, struct value_inde
     }
 }
 
-/* Looks up about SAMPLE_SIZE values, which come from up to BLOCKS_PER_SAMPLE blocks. */
-static enum kv_err take_sample(struct values_kv *self, const struct blob_file *file,
+/* Looks up about `count` values. */
+static enum kv_err take_sample(struct values_kv *self, const struct blob_file *file, uint64_t count,
                                struct sample *sample, struct buf *error)
 {
+    *sample = (struct sample){0};
     struct prng prng = prng_init(file->number + self->reclaim.replaced + self->reclaim.deleted);
-    struct strata blocks = strata_new(&prng, file->size / BLOCKS_PER_SAMPLE);
-    struct strata values = strata_new(&prng, file->size / SAMPLE_SIZE);
+    struct strata blocks = strata_new(&prng, file->size / (count / VALUES_PER_BLOCK));
+    struct strata values = strata_new(&prng, file->size / count);
     struct value_index index = {0};
-    struct finder finder = finder_new(self);
+    struct finder finder = finder_new(self, error);
     enum kv_err err = KV_OK;
     for (uint64_t end = file->size, begin = 0; end > 0 && err == KV_OK; end = begin) {
         err = value_block_find_begin(file->handle, end, &begin);
@@ -250,7 +281,27 @@ static enum kv_err take_sample(struct values_kv *self, const struct blob_file *f
     value_reclaim_note_size(&self->reclaim, sample->value_size_max);
     value_index_free(&index);
     err = report_damage(self, file, err, error);
-    return finder_free(&finder, err, error);
+    return finder_free(&finder, err);
+}
+
+/* A full cache deletes a key for each new one, and also its T row. That still counts as writing. */
+static bool are_clients_deleting(const struct value_reclaim *reclaim, const struct blob_file *file)
+{
+    uint64_t changes = reclaim->replaced + reclaim->deleted - file->checked_at;
+    return reclaim->deleted - file->deleted_at > changes / 3 * 2;
+}
+
+static enum kv_err sample_file(struct values_kv *self, const struct blob_file *file,
+                               struct sample *sample, struct buf *error)
+{
+    if (file->vacuum_percent == 0 && !file->is_spared &&
+        !are_clients_deleting(&self->reclaim, file)) {
+        enum kv_err err = take_sample(self, file, FIRST_SAMPLE_SIZE, sample, error);
+        if (err != KV_OK ||
+            sample->dead * 100 < sample->size * (DEAD_WHEN_WRITING - FIRST_SAMPLE_MARGIN))
+            return err;
+    }
+    return take_sample(self, file, SAMPLE_SIZE, sample, error);
 }
 
 /* Decides whether the file must be rewritten now. */
@@ -258,10 +309,7 @@ static bool judge_file(struct values_kv *self, struct blob_file *file, const str
 {
     if (file->vacuum_percent != 0)
         return sample->dead * 100 >= sample->size * file->vacuum_percent;
-    const struct value_reclaim *reclaim = &self->reclaim;
-    uint64_t changes = reclaim->replaced + reclaim->deleted - file->checked_at;
-    uint64_t deleted = reclaim->deleted - file->deleted_at;
-    bool is_deleting = deleted > changes / 2;
+    bool is_deleting = are_clients_deleting(&self->reclaim, file);
     uint64_t percent = is_deleting ? DEAD_WHEN_DELETING : DEAD_WHEN_WRITING;
     bool is_dead = sample->dead * 100 >= sample->size * percent;
     file->is_spared = is_dead && !is_deleting &&
@@ -275,9 +323,9 @@ static enum kv_err examine_next_file(struct values_kv *self, bool *more, struct 
     *more = file != NULL;
     if (file == NULL)
         return KV_OK;
-    struct sample sample = {0};
+    struct sample sample;
+    enum kv_err err = sample_file(self, file, &sample, error);
     file->is_spared = false;
-    enum kv_err err = take_sample(self, file, &sample, error);
     if (err == KV_OK && judge_file(self, file, &sample)) {
         self->reclaim.file = file->number;
         self->reclaim.end = file->size;
@@ -324,6 +372,7 @@ static enum kv_err move_block(struct slice *slice, struct value_index *index, st
     enum kv_err err = KV_OK;
     uint32_t count = 0;
     slice->finder.last = (struct bytes){0};
+    value_index_sort(index);
     for (; err == KV_OK && value_index_next(index, &entry); count++) {
         if (is_alive(&slice->finder, slice->file.number, &entry))
             err = move_value(slice, &entry, error);
@@ -373,9 +422,9 @@ static enum kv_err write_slice(struct values_kv *self, const struct blob_file *f
 {
     struct slice slice = {.self = self, .file = *file};
     slice.batch = self->kv.ops->batch_new(&self->kv);
-    slice.finder = finder_new(self);
+    slice.finder = finder_new(self, error);
     enum kv_err err = move_blocks(&slice, error);
-    err = finder_free(&slice.finder, err, error);
+    err = finder_free(&slice.finder, err);
     if (err == KV_OK)
         err = write_moved_values(&slice, error);
     self->kv.ops->batch_free(slice.batch);

@@ -28,7 +28,9 @@ enum kv_err {
 /* The result of kv_ops.get_now. */
 enum kv_now {
     KV_NOW_UNKNOWN = 0, /* The key must be looked up with `get`. */
-    KV_NOW_READ,
+    KV_NOW_READ,        /* by a system call */
+    KV_NOW_COPIED,      /* from memory */
+    KV_NOW_ABSENT,
     KV_NOW_ON_DISK, /* The kernel has begun to read the value, and `get` will wait for it. */
 };
 
@@ -39,10 +41,12 @@ struct kv_options {
     uint32_t open_files_max; /* 0: default */
 };
 
-/* The number of bytes at the beginning of a value that kv_ops.head always returns. They contain the
- * type, the flags and the expiry of a K row (FORMAT.md). For a K row that is
- * not a string, or has an object id, kv_ops.head returns the complete value. */
-enum { KV_HEAD_SIZE = 10 };
+/* The number of bytes at the beginning of a value that kv_ops.head always returns. Of a K row
+ * without row_value_has_short_head, it returns the complete value. */
+enum { KV_HEAD_SIZE = 16 };
+
+/* Smaller values cost less in LevelDB than a pointer into a blob file, and the extra read. */
+enum { KV_LARGE_VALUE_MIN = 512 };
 
 /* What a vacuum has found in the key range at which it has stopped. */
 enum kv_found {
@@ -118,11 +122,12 @@ struct kv_ops {
      * without the changes of a batch whose `write` has not returned. A database has all of them or
      * none (NULL).
      *
-     * get_now appends the value of a key to `out` if it returns KV_NOW_READ. */
+     * get_now appends the value of a key to `out` if it returns KV_NOW_READ or KV_NOW_COPIED. */
     enum kv_now (*get_now)(struct kv *kv, struct bytes key, struct buf *out);
-    /* Returns true if the head of a K row is known without reading its value. *head then has all
-     * bytes before the string, and *value_size is the size of the complete value. */
-    bool (*head_now)(struct kv *kv, struct bytes key, struct bytes *head, uint64_t *value_size);
+    /* Returns true if the head of a K row is known without reading its value. It then appends at
+     * least all bytes before the string to `head`, and *value_size is the size of the complete
+     * value. */
+    bool (*head_now)(struct kv *kv, struct bytes key, struct buf *head, uint64_t *value_size);
     /* Lets the processor fetch the memory in which get_now and head_now will search the key. */
     void (*prefetch)(struct kv *kv, struct bytes key);
 

@@ -10,10 +10,7 @@
 #include "base/util/steps.h"
 #include "fsm/store/store_state.h"
 
-enum {
-    LARGE_VALUE_MIN = 512, /* kv_values.h stores such values in blob files */
-    POINTER_SIZE = 40,     /* what LevelDB then has instead of the value, approximately */
-};
+enum { POINTER_SIZE = 44 }; /* what LevelDB has instead of a large value */
 
 static void add_encoded_rows(const struct kv_ops *ops, struct kv_batch *batch, struct bytes rest)
 {
@@ -40,14 +37,14 @@ static void add_row(const struct kv_ops *ops, struct kv_batch *batch, const stru
  * file. */
 static bool is_large_element(const struct tree_item *item)
 {
-    return item->key.data[0] == ROW_KIND_ELEMENT && item->value.size >= LARGE_VALUE_MIN;
+    return item->key.data[0] == ROW_KIND_ELEMENT && item->value.size >= KV_LARGE_VALUE_MIN;
 }
 
 /* Returns how many bytes of the row LevelDB does not get, because they are in a blob file. */
 static size_t size_in_blob_file(const struct tree_item *item)
 {
-    bool is_large = item->value.size >= LARGE_VALUE_MIN &&
-                    (item->key.data[0] != ROW_KIND_KEY || row_value_is_string(item->value));
+    bool is_large = item->value.size >= KV_LARGE_VALUE_MIN &&
+                    (item->key.data[0] != ROW_KIND_KEY || row_value_has_short_head(item->value));
     return is_large ? item->value.size - POINTER_SIZE : 0;
 }
 

@@ -388,7 +388,7 @@ enum kv_now store_read_now(struct store *store, struct bytes key, struct buf *va
     return result;
 }
 
-bool store_find_head(const struct store *store, struct bytes key, struct bytes *head,
+bool store_find_head(const struct store *store, struct bytes key, struct buf *head,
                      uint64_t *value_size)
 {
     struct bytes buffered;

@@ -64,6 +64,8 @@ static bool count_row(struct row_counts *counts, const struct row *row)
         counts->deletes_data = true;
     if (kind == ROW_KIND_KEY) {
         counts->key_rows++;
+        if (row->op == ROW_PUT_NEW && row->value.size >= KV_LARGE_VALUE_MIN)
+            counts->growth += row->value.size;
     } else if (meta_is_reserved_key(row->key)) {
         counts->ignored++;
         return false;
@@ -103,6 +105,7 @@ static void add_entry(struct row_buffer *buffer, struct entry *entry,
 {
     buffer->row_count += counts->rows;
     buffer->key_row_count += counts->key_rows;
+    buffer->growth += counts->growth;
     buffer->names_garbage |= counts->names_garbage;
     if (counts->expiry_ms != 0 && counts->expiry_ms < buffer->new_expiry_ms)
         buffer->new_expiry_ms = counts->expiry_ms;

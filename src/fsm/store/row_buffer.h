@@ -24,6 +24,7 @@ struct row_buffer {
      * as well. */
     size_t row_count;
     size_t key_row_count; /* how many of these are K rows */
+    size_t growth;        /* bytes of the large K rows of new keys */
     bool names_garbage;   /* the buffer has a new G row, which names rows to sweep */
     /* The earliest time of the T rows since store_take_new_expiry_ms; at first 0. A flush passes it
      * on to the next active buffer. */
@@ -36,6 +37,7 @@ struct row_buffer *row_buffer_new(void); /* returns an empty buffer with one ref
 struct row_counts {
     size_t rows; /* replaced and ignored rows are included */
     size_t key_rows;
+    size_t growth;
     size_t ignored; /* rows whose keys only the store may write (FORMAT.md) */
     bool names_garbage;
     bool deletes_data;  /* The entry deletes a K row or an E row. */

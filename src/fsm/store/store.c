@@ -72,8 +72,8 @@ static struct store *store_new(const struct store_options *options)
 }
 
 /* Fills the first generation. Its M rows are durable before CURRENT names it (L5). */
-static enum store_err write_first_generation(const struct store *store, struct bytes members,
-                                             struct buf *error)
+static enum store_err write_first_generation(const struct store *store,
+                                             const struct store_options *given, struct buf *error)
 {
     ASSERT(store->kv == NULL && store->path.size > 0);
     struct kv_options options = store->kv_options;
@@ -83,9 +83,15 @@ static enum store_err write_first_generation(const struct store *store, struct b
     enum kv_err err = env->ops->open(env, (const char *)store->path.data, &options, &kv, error);
     if (err != KV_OK)
         return store_err_from_kv(err);
-    struct meta first = {0};
-    buf_append(&first.members, members);
+    struct meta first = {.index = given->first.applied_index,
+                         .term = given->first.applied_term,
+                         .stamp_us = given->first.stamp_us};
+    buf_append(&first.members, given->members);
+    buf_append(&first.lineage, given->first.lineage);
     struct kv_batch *batch = kv->ops->batch_new(kv);
+    struct row row;
+    for (struct bytes rest = given->first_rows; rows_next(&rest, &row) == ROWS_OK;)
+        kv->ops->batch_put(batch, row.key, row.value);
     meta_put_identity(kv, batch, &store->identity);
     meta_put_position(kv, batch, &first);
     err = DURABLE_STEP(generation_filled, kv->ops->write(kv, batch, error));
@@ -104,15 +110,15 @@ static void set_generation_path(struct store *store)
 /* Creates the first generation. Each step is durable before the next one begins. After a crash, the
  * next start finds either a complete generation or the file CREATING. In the second case, it
  * creates the store again. */
-static enum store_err create_first_generation(struct store *store, struct bytes members,
-                                              struct buf *error)
+static enum store_err create_first_generation(struct store *store,
+                                              const struct store_options *given, struct buf *error)
 {
     ASSERT(store->generation[0] == 0);
     buf_clear(error); /* drops the text of STORE_ABSENT */
     enum store_err err = generation_create_first(&store->dir, store->generation, error);
     set_generation_path(store);
     if (err == STORE_OK)
-        err = write_first_generation(store, members, error);
+        err = write_first_generation(store, given, error);
     if (err == STORE_OK)
         err = generation_publish(&store->dir, store->generation, error);
     return err;
@@ -208,7 +214,7 @@ enum store_err store_open(struct store **out, const struct store_options *option
         err = generation_sync_current(&store->dir, error);
     if (err == STORE_ABSENT && options->create) {
         buf_clear(error);
-        err = create_first_generation(store, options->members, error);
+        err = create_first_generation(store, options, error);
     }
     if (err == STORE_OK) {
         set_generation_path(store);
@@ -430,6 +436,11 @@ void store_prepare_close(struct store *store)
 size_t store_buffered_rows(const struct store *store)
 {
     return store->active->row_count;
+}
+
+size_t store_buffered_growth(const struct store *store)
+{
+    return store->active->growth;
 }
 
 size_t store_buffered_key_rows(const struct store *store)

@@ -54,6 +54,17 @@ const char *store_err_text(enum store_err err);
  * function. It is passed to the store, because the store must not depend on the types. */
 typedef int64_t (*store_due_fn)(struct bytes value);
 
+/* The log position of the rows. Every flush writes it. */
+struct store_meta {
+    uint64_t applied_index;
+    uint64_t applied_term;
+    uint64_t stamp_us;        /* time of the last ROWS entry (L10) */
+    uint64_t installed_index; /* index of the snapshot that created this generation; 0: none */
+    /* Payload of the last MEMBERS entry; valid until the next store_apply or store_flush_end. */
+    struct bytes members;
+    struct bytes lineage; /* base/codec/lineage.h; valid as long as `members` */
+};
+
 struct store_options {
     /* Directory of the shard; the store copies this string. If the directory does not exist and
      * `create` is set, the store creates it. */
@@ -75,17 +86,10 @@ struct store_options {
      * store without rows. */
     bool takes_lost;
     struct bytes members; /* the members of the shard, for the first generation */
-};
-
-/* The log position of the rows. Every flush writes it. */
-struct store_meta {
-    uint64_t applied_index;
-    uint64_t applied_term;
-    uint64_t stamp_us;        /* time of the last ROWS entry (L10) */
-    uint64_t installed_index; /* index of the snapshot that created this generation; 0: none */
-    /* Payload of the last MEMBERS entry; valid until the next store_apply or store_flush_end. */
-    struct bytes members;
-    struct bytes lineage; /* base/codec/lineage.h; valid as long as `members` */
+    /* The position and the puts with which the first generation begins; may be all zero. The
+     * members of the position are not used. */
+    struct store_meta first;
+    struct bytes first_rows;
 };
 
 /* Opens the store. Blocks. Clears `error` first. If opening fails, *out is NULL, and error has the
@@ -145,6 +149,8 @@ enum store_found store_find_buffered_row(const struct store *store, struct bytes
 size_t store_buffered_bytes(const struct store *store);
 /* Returns the number of applied rows, without those that are being flushed. */
 size_t store_buffered_rows(const struct store *store);
+/* Returns the bytes of the large K rows among them that create their keys. */
+size_t store_buffered_growth(const struct store *store);
 /* Returns the number of K rows in both buffers, which is the number of changes of keys. */
 size_t store_buffered_key_rows(const struct store *store);
 /* Returns the memory of both buffers, including their indexes, in bytes. */
@@ -277,14 +283,14 @@ MUST_USE bool store_read_begin(struct store *store, struct store_read *read);
 enum store_err store_read_end(struct store *store, struct store_read *read);
 void store_read_fini(struct store_read *read);
 
-/* Appends the value of a key to `value` if this needs neither a helper thread nor the disk. Unless
- * the result is KV_NOW_READ, the key must be read with store_read_begin. REQUIRES:
+/* Appends the value of a key to `value` if this needs neither a helper thread nor the disk. After
+ * KV_NOW_UNKNOWN and KV_NOW_ON_DISK, the key must be read with store_read_begin. REQUIRES:
  * store_find_buffered_row returns STORE_UNKNOWN for the key. */
 MUST_USE enum kv_now store_read_now(struct store *store, struct bytes key, struct buf *value);
 
-/* Returns true if the newest K row of a key is in a blob file, and its head is known without any
+/* Returns true if the newest K row of a key is flushed, and its head is known without any
  * read (kv_ops.head_now). */
-MUST_USE bool store_find_head(const struct store *store, struct bytes key, struct bytes *head,
+MUST_USE bool store_find_head(const struct store *store, struct bytes key, struct buf *head,
                               uint64_t *value_size);
 
 /* Makes a later store_read_now or store_find_head faster. Does not wait for the memory. */

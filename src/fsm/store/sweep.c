@@ -152,20 +152,16 @@ static void extend_deleted_range(struct sweep *sweep, struct bytes key, size_t v
         end_deleted_range(sweep);
 }
 
-/* Deletes the T row of a K row that is being deleted, and adds G rows for its E rows. The expiry
- * of a string is in the head of the value, so the value is not read from a blob file. Returns
- * false after an error of the iterator. */
-static bool delete_dependent_rows(struct slice *slice, struct bytes key, struct bytes value)
+/* Deletes the T row of a K row that is being deleted, and adds G rows for its E rows. The head of
+ * the value has all that is needed. */
+static void delete_dependent_rows(struct slice *slice, struct bytes key, struct bytes value)
 {
-    if (!row_value_is_string(value) && !slice->ops->row(slice->iterator, &key, &value))
-        return false;
     uint64_t object = 0;
     if (row_value_read_object_id(value, &object)) {
         add_sweep_row_of_object(slice, object);
         add_sweep_row_of_object(slice, row_value_index_id(value));
     }
     delete_expiry_row(slice, key, value);
-    return true;
 }
 
 /* Deletes the rows that begin with prefix, from the position at which the last slice stopped.
@@ -188,8 +184,8 @@ static bool delete_rows_with_prefix(struct slice *slice, const struct buf *prefi
             buf_append(inside, key);
             return false;
         }
-        if (key.data[0] == ROW_KIND_KEY && !delete_dependent_rows(slice, key, value))
-            break;
+        if (key.data[0] == ROW_KIND_KEY)
+            delete_dependent_rows(slice, key, value);
         add_edit(slice, ROW_DELETE, key);
         extend_deleted_range(slice->sweep, key, value.size);
         slice->row_count++;

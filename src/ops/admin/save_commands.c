@@ -64,8 +64,6 @@ static void save_in_background(struct call *c)
     bool is_active = saves_is_active(cluster->saves);
     if (c->argc > 2 || (c->argc == 2 && !call_is_word(c, 1, "schedule"))) {
         call_error_syntax(c);
-    } else if (cluster->config->memory_only) {
-        call_error(c, "ERR cannot save: " CUT_MEMORY_ONLY_TEXT);
     } else if (is_active && c->argc == 1) {
         call_error(c, "ERR Background save already in progress");
     } else {

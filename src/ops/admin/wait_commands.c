@@ -28,6 +28,18 @@ struct copies_wait {
     uint64_t deadline_us;   /* in microseconds since boot; UINT64_MAX: none */
 };
 
+/* Like replicas of Redis without an AOF, nodes without files never count for WAITAOF. */
+static struct durable_state count_copies(struct copies_wait *wait)
+{
+    const struct cluster_state *cluster = wait->owner->cluster;
+    struct durable_state state = durability_check(cluster, &wait->point);
+    if (wait->has_local_count && cluster->config->memory_only) {
+        state.others = 0;
+        state.is_synced = false;
+    }
+    return state;
+}
+
 static void write_reply(struct reply *reply, const struct copies_wait *wait,
                         struct durable_state state)
 {
@@ -59,7 +71,7 @@ static void end_wait(struct session *session, struct copies_wait *wait, const ch
     if (error != NULL)
         reply_error(&reply, "%s", error);
     else
-        write_reply(&reply, wait, durability_check(wait->owner->cluster, &wait->point));
+        write_reply(&reply, wait, count_copies(wait));
     (void)free_wait(session, wait);
     session_finish_delayed_reply(session);
 }
@@ -78,7 +90,7 @@ static bool is_wait_over(struct session *session, void *context)
     struct copies_wait *wait = context;
     const struct cluster_state *cluster = wait->owner->cluster;
     (void)session;
-    struct durable_state state = durability_check(cluster, &wait->point);
+    struct durable_state state = count_copies(wait);
     if (has_enough_copies(wait, state) || wait->deadline_us <= cluster->now->boot_us)
         return true;
     wait->has_moved = state.is_led_elsewhere;
@@ -153,7 +165,7 @@ static void begin_wait(struct call *c, struct copies_wait wait)
     else
         durability_capture_shard(cluster, only_shard, &wait.point);
     if (c->in_transaction) {
-        write_reply(&c->reply, &wait, durability_check(cluster, &wait.point));
+        write_reply(&c->reply, &wait, count_copies(&wait));
         mem_free(wait.point.indexes);
         return;
     }

@@ -2,6 +2,7 @@
  * added at once, and the K row after the last piece. */
 #include "base/codec/row_key.h"
 #include "base/util/endian.h"
+#include "data/keyspace/head_row.h"
 #include "data/keyspace/object.h"
 #include "data/list/list.h"
 #include "data/registry/types.h"
@@ -129,13 +130,15 @@ static bool add_value(struct bulk_loader *loader, const struct bulk_loader_piece
         return bulk_loader_fail(loader, "a value has too many elements");
     if (!piece->is_last)
         return true;
-    struct buf *head = begin_head(loader, piece);
-    if (piece->is_first)
-        value_encode(value, head);
-    else
-        encode_joined_head(current, value, head);
     uint64_t units = current->memory / OBJECT_SIZE_UNIT;
-    put_le32(buf_extend(head, 4), units < UINT32_MAX ? (uint32_t)units : UINT32_MAX);
+    units = units < UINT32_MAX ? units : UINT32_MAX;
+    if (piece->is_first) {
+        buf_clear(&loader->head);
+        head_row_append_value(&loader->head, value, piece->expire_ms, (uint32_t)units);
+    } else {
+        encode_joined_head(current, value, begin_head(loader, piece));
+        put_le32(buf_extend(&loader->head, 4), (uint32_t)units);
+    }
     return end_head(loader, piece);
 }
 

@@ -269,7 +269,7 @@ static const struct metric shard_rows[] = {
      "Raft messages that no correct member sends."},
     {"writes", METRIC_TEXT, UNIT_NONE, AT(writes), "Whether writes make progress: ok or stalled."},
     {"rows", METRIC_TEXT, UNIT_NONE, AT(rows),
-     "The state of the rows on this node: whole, damaged or lost."},
+     "The state of the rows on this node: whole, damaged, lost or refilling."},
     {"data_size", METRIC_GAUGE, UNIT_BYTES, AT(data_size), "Size of the keys and values."},
     {0},
 };
@@ -279,6 +279,8 @@ static const char *rows_state_name(const struct shard *shard)
 {
     if (shard_has_lost_rows(shard))
         return "lost";
+    if (shard_has_lost_memory(shard))
+        return "refilling";
     return shard_damage_text(shard) == NULL ? "whole" : "damaged";
 }
 

@@ -92,9 +92,7 @@ struct cut *cut_begin(struct cuts *cuts)
     cut->cuts = cuts;
     cut->sources = mem_zero(count * sizeof(struct row_source *));
     list_init(&cut->link);
-    if (cuts->options.is_memory_only) {
-        fail(cut, CUT_MEMORY_ONLY_TEXT);
-    } else if (cuts->is_stopped) {
+    if (cuts->is_stopped) {
         fail(cut, STOPPING_TEXT);
     } else if (cuts->count == CUTS_MAX) {
         fail(cut, "too many saves, backups and full synchronizations are in progress");

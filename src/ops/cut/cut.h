@@ -27,8 +27,6 @@ enum {
     CUT_WAIT_MAX_US = 10 * 1000 * 1000, /* a cut fails if it is not ready after this time */
 };
 
-#define CUT_MEMORY_ONLY_TEXT "a node with memory-only yes has no rows to copy"
-
 enum cut_state {
     CUT_WAITING, /* for the leaders of the shards, or for entries that are not applied yet */
     CUT_READY,
@@ -39,7 +37,7 @@ struct cuts; /* all cuts of a node */
 struct cut;
 
 /* Begins a cut, which the caller owns. Never returns NULL. The cut has failed at once if the node
- * has CUTS_MAX cuts, has no rows (memory-only), or is stopping. It fails later if an import has
+ * has CUTS_MAX cuts, or is stopping. It fails later if an import has
  * left the data incomplete. The caller checks the state in each turn, after cuts_update; the loop
  * does not sleep through a change of the state. */
 struct cut *cut_begin(struct cuts *cuts);
@@ -92,7 +90,6 @@ struct cuts_options { /* all pointers are borrowed */
     struct exec *exec;
     struct watermarks *watermarks;
     struct worker *worker; /* the export thread */
-    bool is_memory_only;
 };
 
 struct cuts *cuts_new(const struct cuts_options *options);

@@ -68,8 +68,7 @@ struct saves *saves_new(const struct saves_options *options)
     saves->success_s = options->now->wall_us / SECOND_US;
     saves->success_us = options->now->boot_us;
     saves->duration_s = -1;
-    if (!options->config->memory_only)
-        save_file_discard(&(struct save_file){.options = make_file_options(saves)});
+    save_file_discard(&(struct save_file){.options = make_file_options(saves)});
     return saves;
 }
 

@@ -151,8 +151,6 @@ static void begin_following(struct call *c)
         memcpy(host, target.text.data, target.text.size);
     if (host[0] == 0)
         call_error(c, "ERR Invalid master host");
-    else if (cluster->config->memory_only)
-        call_error(c, "ERR " REPLICAOF_NEEDS_ROWS);
     else if (replicaof_names_member(cluster, host, target.port))
         call_error(c, "ERR " REPLICAOF_NAMES_MEMBER);
     else

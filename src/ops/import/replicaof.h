@@ -11,4 +11,3 @@ extern const struct command replicaof_commands[];
 bool replicaof_names_member(const struct cluster_state *cluster, const char *host, uint16_t port);
 
 #define REPLICAOF_NAMES_MEMBER "the master is a node of this cluster"
-#define REPLICAOF_NEEDS_ROWS   "a server with memory-only yes cannot follow a master"

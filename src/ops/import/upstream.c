@@ -292,10 +292,8 @@ static bool check_directive(struct upstream *upstream, struct buf *error)
         bytes_is_word(bytes_of_string(config->replicaof.items[1]), "one"))
         return true;
     struct upstream_target target = target_of_directive(config), stored;
-    if (config->memory_only ||
-        replicaof_names_member(&upstream->cluster, config->replicaof.items[0], target.port)) {
-        buf_printf(error, "replicaof: %s",
-                   config->memory_only ? REPLICAOF_NEEDS_ROWS : REPLICAOF_NAMES_MEMBER);
+    if (replicaof_names_member(&upstream->cluster, config->replicaof.items[0], target.port)) {
+        buf_printf(error, "replicaof: %s", REPLICAOF_NAMES_MEMBER);
         return false;
     }
     following_get_target(upstream->cluster.exec, &stored);

@@ -45,7 +45,7 @@ static const struct kind NO_SPACE = {
     "Free disk space, enlarge the disk, or delete keys. The node then accepts writes by itself."};
 static const struct kind DATA_FULL = {
     "data-full", SEVERITY_CRITICAL, "memory.md",
-    "Delete keys, raise maxdata, or choose a maxmemory-policy that evicts keys."};
+    "Delete keys, raise this limit, or choose a maxmemory-policy that evicts keys."};
 static const struct kind LOADING = {
     "loading", SEVERITY_CRITICAL, "migration.md",
     "Wait for the import. If it was ended, start it again, or delete the data with FLUSHALL."};
@@ -72,6 +72,10 @@ static const struct kind SICK = {
 static const struct kind DISK_LOW = {
     "disk-low", SEVERITY_WARNING, "durability.md",
     "Free disk space or enlarge the disk. The node refuses writes below disk-reserve."};
+static const struct kind REFILLING = {
+    "refilling", SEVERITY_WARNING, "cache.md",
+    "Stop no other node until it is filled. If there is no leader, bring the silent nodes back: "
+    "after memory-loss-timeout, the cache begins empty."};
 static const struct kind ROWS_LOST = {
     "rows-lost", SEVERITY_WARNING, "durability.md",
     "Check its disk. Another member replaces the rows; if there is none, restore a backup."};
@@ -119,7 +123,7 @@ static const struct kind ARCHIVE_GAP = {
 static const struct kind WEAK_SYNC = {
     "weak-appendfsync", SEVERITY_NOTE, "durability.md",
     "Set appendfsync always on all nodes if no acknowledged write may be lost."};
-static const struct kind MEMORY_ONLY = {"memory-only", SEVERITY_NOTE, "durability.md",
+static const struct kind MEMORY_ONLY = {"memory-only", SEVERITY_NOTE, "cache.md",
                                         "Use memory-only only for data that you can create again."};
 static const struct kind MIXED_VERSIONS = {"mixed-versions", SEVERITY_NOTE, "upgrading.md",
                                            "Upgrade all nodes to the same version."};
@@ -212,6 +216,13 @@ static bool is_stalled(const struct survey *survey, const struct survey_node *no
 {
     return !lacks_leader(survey, node, shard) &&
            bytes_is_word(node->info.shards[shard].writes, "stalled");
+}
+
+static bool is_refilling(const struct survey *survey, const struct survey_node *node,
+                         uint32_t shard)
+{
+    (void)survey;
+    return bytes_is_word(node->info.shards[shard].rows, "refilling");
 }
 
 static bool lacks_rows(const struct survey *survey, const struct survey_node *node, uint32_t shard)
@@ -418,6 +429,10 @@ static void judge_node(struct judge *judge, const struct survey_node *node)
     if (stalled.count > 0)
         add(judge, &WRITES_STALLED, node, "makes no progress with the writes of %s", stalled.text)
             ->prevents_ready = is_self;
+    struct shard_list empty = list_shards(judge->survey, node, is_refilling);
+    if (empty.count > 0)
+        add(judge, &REFILLING, node, "has restarted, and lacks the data of %s", empty.text)
+            ->prevents_ready = is_self;
     if (rows.count > 0)
         add(judge, &ROWS_LOST, node, "has damaged or lost rows of %s", rows.text);
     if (!is_outsider)
@@ -480,9 +495,12 @@ static void judge_cluster(struct judge *judge)
     if (survey->import.problem[0] != 0)
         add(judge, &IMPORT_INTERRUPTED, NULL, "the import from Redis is interrupted: %s",
             survey->import.problem);
-    if (info->maxdata > 0 && info->data_size >= info->maxdata &&
+    bool is_maxmemory = info->maxdata == 0 && info->memory_only != 0;
+    uint64_t data_max = is_maxmemory ? info->maxmemory : info->maxdata;
+    if (data_max > 0 && info->data_size >= data_max &&
         bytes_is_word(info->maxmemory_policy, "noeviction"))
-        add(judge, &DATA_FULL, NULL, "the data have reached maxdata, so writes get OOM");
+        add(judge, &DATA_FULL, NULL, "the data have reached %s, so writes get OOM",
+            is_maxmemory ? "maxmemory" : "maxdata");
     if (info->memory_only == 0 && !bytes_is_word(info->weakest_appendfsync, "always"))
         add(judge, &WEAK_SYNC, NULL,
             "a voter has appendfsync %.*s, so a power failure can lose acknowledged writes",

@@ -12,6 +12,7 @@
 #include "ops/repair/recover_internal.h"
 #include "ops/repair/stored_rows.h"
 #include "raft/wal/format.h"
+#include "raft/wal/journal.h"
 #include "raft/wal/scan.h"
 
 /* ---- the identities ---- */
@@ -41,7 +42,7 @@ static bool read_identities(const struct recover_options *options, struct recove
     enum identity_err err = identity_read(options->disk, options->dir, &plan->old, error);
     if (err == IDENTITY_ABSENT)
         buf_printf(error, "%s has no file " IDENTITY_FILE, options->dir);
-    if (err != IDENTITY_OK)
+    if (err != IDENTITY_OK || journal_report_presence(options->disk, options->dir, error))
         return false;
     if (plan->old.cluster_id == 0 || plan->old.shards == 0 || plan->old.shards > WAL_GROUPS_MAX) {
         buf_printf(error, "%s has no data: the node has not joined a cluster", options->dir);

@@ -70,6 +70,8 @@ bool raft_is_verified(const struct raft *raft)
  * shorter election-timeout. One before the no-op prevents its commit. */
 bool raft_answer_confirms_round(const struct raft *raft, const struct raft_heartbeat_answer *answer)
 {
+    if (answer->memory_lost)
+        return false;
     return !answer->is_unverified || raft->commit < raft->leadership.noop ||
            raft->now_us - raft_leadership_confirmed_us(raft, raft->now_us) < raft->lease_us ||
            NODE_MUTANT(copies_confirm_paused_leaders);

@@ -9,6 +9,7 @@
  * Vote stickiness protects the leader's lease (L9, lease.c): a node that had contact to a leader
  * within election_min_us refuses every vote and pre-vote. A restarted node does not remember its
  * last contact, so it refuses for the first election_min_us after the start. */
+#include "base/util/mutants.h"
 #include "raft/core/internal.h"
 
 /* Returns whether this node started so recently that it must not vote or campaign yet. Before the
@@ -72,7 +73,7 @@ static bool is_voter_or_leaving(const struct raft *raft)
 /* Returns whether this node may start a campaign for the next term. */
 static bool may_campaign(const struct raft *raft)
 {
-    if (raft->rows_lost || raft->promises_lost || !raft->is_electable)
+    if (raft->rows_lost || raft->promises_lost || raft->memory.is_lost || !raft->is_electable)
         return false;
     return raft->hard.term < RAFT_TERM_MAX && is_voter_or_leaving(raft);
 }
@@ -152,6 +153,11 @@ void raft_start_election(struct raft *raft)
     raft_restart_election_timer(raft);
     if (raft->leader != 0 && !raft_leader_may_have_lease(raft))
         clear_known_leader(raft);
+    if (raft->memory.is_lost && is_voter_or_leaving(raft) && raft->hard.term < RAFT_TERM_MAX &&
+        !raft_leader_may_have_lease(raft)) {
+        raft_begin_poll(raft);
+        start_pre_vote(raft);
+    }
     if (!may_campaign(raft) || raft->hard_stored != raft->hard_generation)
         /* The current term is not durable yet, so the next term could not become durable soon
          * either. */
@@ -175,7 +181,9 @@ static void queue_vote_answer(struct raft *raft, const struct raft_message *requ
         .kind = is_pre_vote ? RAFT_PRE_VOTE_ANSWER : RAFT_VOTE_ANSWER,
         .to = request->from,
         .term = is_pre_vote && is_granted ? request->term : raft->hard.term,
-        .vote_answer = {.is_granted = is_granted},
+        .vote_answer = {.is_granted = is_granted,
+                        .memory_lost = raft->memory.is_lost,
+                        .voters_hash = raft_voters_hash(raft)},
     };
     raft_queue_answer(raft, &answer);
 }
@@ -184,6 +192,8 @@ static void queue_vote_answer(struct raft *raft, const struct raft_message *requ
  * only a candidate with all committed entries can win. */
 static bool log_is_up_to_date(const struct raft *raft, const struct raft_vote *vote)
 {
+    if (raft->memory.is_lost && !NODE_MUTANT(cache_votes_without_memory))
+        return false;
     return raft_log_is_up_to_date(&raft->log, vote->last_index, vote->last_term) ||
            RAFT_MUTANT(raft, vote_for_shorter_log);
 }
@@ -192,8 +202,9 @@ static bool log_is_up_to_date(const struct raft *raft, const struct raft_vote *v
  * (thesis 9.6). */
 void raft_on_pre_vote(struct raft *raft, const struct raft_message *message)
 {
-    bool is_granted = message->term > raft->hard.term && !raft_leader_may_have_lease(raft) &&
-                      log_is_up_to_date(raft, &message->vote);
+    bool may_win = message->term > raft->hard.term && log_is_up_to_date(raft, &message->vote);
+    bool is_granted = !raft_leader_may_have_lease(raft) &&
+                      (message->vote.is_poll ? raft_agrees_to_poll(raft, &message->vote) : may_win);
     queue_vote_answer(raft, message, is_granted);
 }
 
@@ -259,6 +270,8 @@ void raft_on_vote_answer(struct raft *raft, const struct raft_message *message)
     if (!message->vote_answer.is_granted)
         return;
     peer->has_granted = true;
+    peer->has_lost_memory = message->vote_answer.memory_lost;
+    peer->has_other_voters = message->vote_answer.voters_hash != raft_voters_hash(raft);
     raft_count_votes(raft);
 }
 
@@ -296,6 +309,10 @@ static void become_leader(struct raft *raft)
 void raft_count_votes(struct raft *raft)
 {
     ASSERT(raft->role == RAFT_PRE_CANDIDATE || raft->role == RAFT_CANDIDATE);
+    if (raft->memory.is_lost) {
+        raft_count_poll(raft);
+        return;
+    }
     const struct raft_peer *self = raft_peer_find(raft, raft->config.id);
     bool own = self != NULL && self->has_granted;
     if (raft_find_quorum_value(raft, vote_is_granted, own) == 0)
@@ -330,6 +347,7 @@ void raft_send_vote_requests(struct raft *raft)
             .last_index = raft->log.last,
             .last_term = raft_log_last_term(&raft->log),
             .is_transfer = !is_pre_vote && raft->campaign_is_transfer,
+            .is_poll = raft->memory.is_lost,
         };
     }
 }

@@ -9,6 +9,7 @@
  * replicate.c  append and heartbeat on both sides, commit, snapshots
  * lease.c      heartbeat rounds, lease, reads
  * divergence.c members whose committed entries the leader lacks
+ * memory_loss.c members whose volatile log a restart has lost
  * members.c    configurations
  * progress.c   the leader's state for each peer
  * outbox.c     messages, and answers that wait for the disk
@@ -89,6 +90,7 @@ struct raft_peer {
     /* Used by a candidate. */
     bool vote_request_due;
     bool has_granted;
+    bool has_lost_memory, has_other_voters; /* from its answer to a poll */
     /* Used by a leader. */
     enum raft_peer_state state;
     raft_index match; /* the peer has stored the leader's log up to here */
@@ -218,6 +220,16 @@ struct raft_rounds {
     uint64_t sent_us[RAFT_ROUND_TIMES]; /* when the newest rounds were sent */
 };
 
+/* See memory_loss.c. All zero unless the memory is lost. */
+struct raft_memory {
+    bool is_lost;
+    raft_term refill_term; /* A snapshot of this term must end after refill_index. */
+    raft_index refill_index;
+    uint64_t poll_us;          /* when the newest poll began */
+    uint64_t waiting_since_us; /* Each complete poll since then has needed a silent voter. */
+    bool is_quorum_lost;
+};
+
 struct raft {
     struct raft_config config;
     uint64_t lease_us; /* election_min_us minus the largest clock drift (lease.c) */
@@ -257,6 +269,7 @@ struct raft {
     uint64_t contact_us;
 
     struct raft_follower follower;
+    struct raft_memory memory;
     bool campaign_is_transfer; /* used by a candidate */
     struct raft_leadership leadership;
     struct raft_rounds rounds;
@@ -339,6 +352,15 @@ bool raft_peer_may_be_repaired(const struct raft *raft, const struct raft_peer *
 /* Sets or clears peer->diverged_last. */
 void raft_peer_note_history(struct raft *raft, struct raft_peer *peer,
                             const struct raft_heartbeat_answer *answer);
+
+/* functions of memory_loss.c */
+void raft_note_refill_index(struct raft *raft, const struct raft_heartbeat *heartbeat);
+/* Returns the index after which a snapshot for this diverged node must end. */
+raft_index raft_diverged_last(const struct raft *raft);
+void raft_begin_poll(struct raft *raft); /* call before the answers to the last poll are cleared */
+void raft_count_poll(struct raft *raft);
+uint64_t raft_voters_hash(const struct raft *raft);
+bool raft_agrees_to_poll(const struct raft *raft, const struct raft_vote *poll);
 
 /* functions of members.c */
 bool raft_members_are_valid(const struct raft_members *members);

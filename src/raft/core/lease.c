@@ -47,7 +47,8 @@ void raft_send_heartbeat_round(struct raft *raft)
         message->heartbeat = (struct raft_heartbeat){.round = raft->rounds.newest,
                                                      .commit = raft->commit,
                                                      .entries_lost = peer->match < peer->lost_match,
-                                                     .excess_commit = peer->excess_commit};
+                                                     .excess_commit = peer->excess_commit,
+                                                     .last_index = raft->log.last};
         /* Repeat TIMEOUT_NOW: the first one may have been lost. */
         raft_continue_transfer(raft, peer);
     }

@@ -153,6 +153,9 @@ struct raft_restored {
     /* The vote or the log is lost. The core ignores all messages. The node must join the group
      * again under a new id, first as a learner. */
     bool promises_lost;
+    /* The log is volatile, and the entries that this node has acknowledged in this epoch are lost.
+     * It counts in no quorum until it has installed a snapshot (raft/EPOCHS.md). */
+    bool memory_lost;
 };
 
 enum raft_message_kind {
@@ -175,11 +178,14 @@ struct raft_vote {
     /* The old leader requested this election (raft_transfer_leadership), so the voters do not wait
      * for the end of its lease. */
     bool is_transfer;
+    bool is_poll; /* PRE_VOTE: the sender has lost its memory, and cannot campaign */
 };
 
 /* The content of PRE_VOTE_ANSWER and VOTE_ANSWER. */
 struct raft_vote_answer {
     bool is_granted;
+    bool memory_lost;     /* see raft_has_lost_memory */
+    uint64_t voters_hash; /* of the sender's configuration */
 };
 
 /* The content of APPEND. */
@@ -226,6 +232,7 @@ struct raft_heartbeat {
     /* The receiver has reported this index, which was after the end of the leader's log; 0: none.
      * So it has diverged, unless a snapshot has taken it further since. */
     raft_index excess_commit;
+    raft_index last_index; /* of the log of the leader */
 };
 
 /* The content of HEARTBEAT_ANSWER. */
@@ -238,6 +245,7 @@ struct raft_heartbeat_answer {
     bool rows_lost;
     uint8_t health_level; /* see raft_set_health_level */
     bool is_unverified;   /* see raft_is_verified */
+    bool memory_lost;     /* see raft_has_lost_memory */
 };
 
 /* The content of INSTALL.
@@ -433,6 +441,15 @@ bool raft_has_diverged(const struct raft *raft);
 void raft_note_divergence(struct raft *raft);
 /* True if this node leads, or its committed entries are known to be in the log of its leader. */
 bool raft_is_verified(const struct raft *raft);
+
+/* True from a start with memory_lost until a snapshot is installed, or a new epoch begins. */
+bool raft_has_lost_memory(const struct raft *raft);
+/* True if a quorum has no leader, and too few voters have kept their memory to elect one. Voters
+ * that have been silent for wait_us count as restarted; 0: they never do. */
+bool raft_needs_new_epoch(const struct raft *raft, uint64_t wait_us);
+/* Makes the restored log the valid one. The caller passes no further messages of the old epoch.
+ * REQUIRES: raft_has_lost_memory, and no leader is known. */
+void raft_enter_new_epoch(struct raft *raft);
 
 enum raft_change_kind {
     RAFT_ADD_LEARNER, /* not a member -> learner */

@@ -493,7 +493,7 @@ void raft_on_append_answer(struct raft *raft, const struct raft_message *message
 static raft_index find_received_index(const struct raft *raft)
 {
     if (raft->follower.has_diverged)
-        return raft->log.last;
+        return raft_diverged_last(raft);
     return raft->follower.matched > raft->commit ? raft->follower.matched : raft->commit;
 }
 
@@ -505,6 +505,7 @@ void raft_on_heartbeat(struct raft *raft, const struct raft_message *message)
     const struct raft_heartbeat *heartbeat = &message->heartbeat;
     if (heartbeat->excess_commit != 0 && raft->commit <= heartbeat->excess_commit)
         raft_note_divergence(raft);
+    raft_note_refill_index(raft, heartbeat);
     raise_commit(raft, heartbeat->commit);
     if (heartbeat->round > raft->follower.leader_round) {
         raft->follower.leader_round = heartbeat->round;
@@ -522,6 +523,7 @@ void raft_on_heartbeat(struct raft *raft, const struct raft_message *message)
                 .received = find_received_index(raft),
                 .has_diverged = raft->follower.has_diverged,
                 .is_unverified = !raft_is_verified(raft),
+                .memory_lost = raft->memory.is_lost,
                 .rows_lost = raft->rows_lost,
             },
     };
@@ -652,7 +654,7 @@ bool raft_needs_snapshot(const struct raft *raft, raft_index index, raft_term te
 {
     ASSERT(raft->applied <= raft->commit && term > 0);
     if (raft->follower.has_diverged)
-        return index > raft->log.last && term == raft->hard.term;
+        return index > raft_diverged_last(raft) && term == raft->hard.term;
     return index > raft->commit ||
            (raft->rows_lost && index >= raft->applied && raft_log_term(&raft->log, index) == term);
 }
@@ -721,6 +723,7 @@ bool raft_note_snapshot_installed(struct raft *raft, raft_index index, raft_term
     if (raft->role != RAFT_FOLLOWER)
         raft_become_follower(raft, raft->hard.term, 0);
     update_log_after_snapshot(raft, index, term, membership);
+    raft->memory = (struct raft_memory){0};
     raft->rows_lost = raft->follower.has_diverged = raft->follower.divergence_report_due = false;
     if (raft->commit < index)
         raft->commit = index;

@@ -38,7 +38,8 @@ void raft_set_hard_state(struct raft *raft, raft_term term, raft_node vote)
     if (term > raft->hard.term) {
         raft->role_changed = true;
         /* The leader of the new term may have the history of this node. */
-        raft->follower.has_diverged = raft->follower.divergence_report_due = false;
+        raft->follower.has_diverged = raft->memory.is_lost;
+        raft->follower.divergence_report_due = false;
     }
     raft->hard = (struct raft_hard_state){term, vote};
     raft->hard_generation++;

@@ -189,6 +189,7 @@ static struct raft *new_raft(const struct shard *shard, const struct shard_optio
         .changes = changes,
         .change_count = change_count,
         .rows_lost = has_lost_rows,
+        .memory_lost = options->has_lost_memory,
     };
     struct raft *raft = raft_new(&config, &restored, options->boot_us);
     mem_free(terms);

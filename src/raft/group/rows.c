@@ -38,7 +38,7 @@ enum kv_now shard_read_now(struct shard *shard, struct bytes key, struct buf *va
     return store_read_now(shard->fsm.store, key, value);
 }
 
-bool shard_find_head(const struct shard *shard, struct bytes key, struct bytes *head,
+bool shard_find_head(const struct shard *shard, struct bytes key, struct buf *head,
                      uint64_t *value_size)
 {
     return store_find_head(shard->fsm.store, key, head, value_size);

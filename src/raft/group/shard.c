@@ -106,9 +106,9 @@ static void put_hard_state(struct shard *shard, const struct raft_ready *ready)
  * members (L13). A single node needs no sync, because its one log keeps the order of all shards. */
 static bool must_outlast_power_cut(const struct shard *shard, const struct entry *entry)
 {
-    if (wal_sync_mode(shard->wal) == WAL_SYNC_ALWAYS || wal_group_count(shard->wal) == 1 ||
-        shard->members.count == 1 || entry->kind != ENTRY_ROWS ||
-        NODE_MUTANT(outages_lose_steps_of_transactions))
+    if (wal_sync_mode(shard->wal) == WAL_SYNC_ALWAYS || wal_journal(shard->wal) != NULL ||
+        wal_group_count(shard->wal) == 1 || shard->members.count == 1 ||
+        entry->kind != ENTRY_ROWS || NODE_MUTANT(outages_lose_steps_of_transactions))
         return false;
     struct bytes rest = entry_rows(entry);
     for (struct txn_change change; txn_change_next(&rest, &change);) {
@@ -161,7 +161,7 @@ bool shard_next_raft_output(struct shard *shard, uint64_t boot_us, struct raft_r
         shard->lead_term = out->role == RAFT_LEADER ? out->term : 0;
     ASSERT(out->role != RAFT_LEADER || shard->lead_term == out->term);
     if (out->role_changed || out->hard_state_changed || out->install_count > 0 ||
-        shard_needs_padding(shard))
+        raft_needs_new_epoch(shard->raft, 0) || shard_needs_padding(shard))
         shard_request_turn(shard);
     if (out->must_store)
         active_set_activate(shard->active_set, shard->id);

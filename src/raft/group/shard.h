@@ -43,6 +43,7 @@ struct shard_options {
     /* The WAL of all shards; must exist as long as the shard. */
     struct wal *wal;
     const struct wal_group_state *recovered; /* the recovered log; used only by shard_open */
+    bool has_lost_memory;                    /* see raft_restored.memory_lost */
     bool wal_is_fresh;                       /* the WAL was created by this start */
     bool has_others;                         /* other members may also have the rows */
     /* store.members has the first members of the Raft group. */
@@ -198,6 +199,18 @@ void shard_set_electable(struct shard *shard, bool is_electable);
 /* See raft_set_election_timeout. REQUIRES: timeout_us >= SHARD_ELECTION_MIN_US. */
 void shard_set_election_timeout(struct shard *shard, uint64_t timeout_us);
 
+/* See raft_has_lost_memory, raft_needs_new_epoch and raft_enter_new_epoch. */
+bool shard_has_lost_memory(const struct shard *shard);
+bool shard_needs_new_epoch(const struct shard *shard, uint64_t wait_us);
+void shard_enter_new_epoch(struct shard *shard);
+
+/* A snapshot brings along the position of the journal (raft/wal/journal.h), which is empty unless
+ * the log is volatile. The sender appends that of its flushed index. The receiver checks it, and
+ * passes it on with the M rows when it adopts the snapshot. */
+void shard_append_journal_position(struct shard *shard, struct buf *out);
+bool shard_accepts_journal_position(const struct shard *shard, struct bytes position);
+void shard_adopt_journal_position(struct shard *shard, struct bytes position, struct bytes rows);
+
 /* Sets how badly this node would lead the shard; see raft_set_health_level and
  * raft/health/health.h. */
 void shard_set_health_level(struct shard *shard, uint8_t health_level);
@@ -312,7 +325,7 @@ enum store_found shard_find_buffered_row(const struct shard *shard, struct bytes
 
 /* These functions are store_read_now, store_find_head and store_prefetch. They never wait. */
 MUST_USE enum kv_now shard_read_now(struct shard *shard, struct bytes key, struct buf *value);
-MUST_USE bool shard_find_head(const struct shard *shard, struct bytes key, struct bytes *head,
+MUST_USE bool shard_find_head(const struct shard *shard, struct bytes key, struct buf *head,
                               uint64_t *value_size);
 void shard_prefetch_row(const struct shard *shard, struct bytes key);
 

@@ -80,6 +80,7 @@ static struct hello new_greeting(const struct peers *peers, const struct link *l
         .to_store = to_store,
         .incarnation = peers->options.incarnation,
         .dial = link->dial,
+        .epoch = peers->self.epoch,
     };
     random_fill(hello.nonce, sizeof(hello.nonce));
     return hello;
@@ -255,12 +256,31 @@ static bool runs_twice(const struct peers *peers, struct peer *peer, const struc
            peers->now.boot_us < peer->contact_us + RUNNING_TICKS * peers->options.tick_us;
 }
 
+/* A removed node may have begun an epoch of its own, so one that is being added does not count. */
+static bool may_end_epoch(const struct peers *peers, const struct hello *hello)
+{
+    const struct members *members = peers->view.members;
+    if (members == NULL || members->count == 0)
+        return hello->cluster_id != 0;
+    return peers_find(peers, hello->from_node)->member.store_id != 0;
+}
+
+enum hello_verdict handshake_check_member(struct peers *peers, const struct hello *hello)
+{
+    const struct peer *peer = peers_find(peers, hello->from_node);
+    enum hello_verdict verdict =
+        hello_check_member(hello, &peers->self, peer == NULL ? NULL : &peer->member);
+    if (verdict == HELLO_EPOCH_DIFFERS && hello->epoch > peers->newest_epoch &&
+        may_end_epoch(peers, hello))
+        peers->newest_epoch = hello->epoch;
+    return verdict;
+}
+
 enum hello_verdict handshake_check_dialler(struct peers *peers, const struct hello *hello,
                                            const struct peers_view *view)
 {
     struct peer *peer = peers_find(peers, hello->from_node);
-    enum hello_verdict verdict =
-        hello_check_member(hello, &peers->self, peer == NULL ? NULL : &peer->member);
+    enum hello_verdict verdict = handshake_check_member(peers, hello);
     bool is_unknown = verdict == HELLO_NOT_A_MEMBER || verdict == HELLO_STORE_DIFFERS;
     if (verdict != HELLO_WELCOME && !is_unknown)
         return verdict; /* the view may belong to another cluster */
@@ -361,11 +381,12 @@ static void on_verdict(struct peers *peers, struct link *link, struct bytes payl
     claims_record(peers, &hello, &address, false);
     claims_record_rival(peers, &hello);
     handshake_store_view(peers, &hello, verdict, &view);
+    enum hello_verdict own_verdict = handshake_check_member(peers, &hello);
     if (verdict != HELLO_WELCOME) {
         fail_with_verdict(link, LINK_REFUSED_BY_PEER, verdict);
         return;
     }
-    verdict = hello_check_member(&hello, &peers->self, &peer->member);
+    verdict = own_verdict;
     if (verdict == HELLO_WELCOME && runs_twice(peers, peer, &hello))
         verdict = HELLO_RUNS_TWICE;
     if (verdict == HELLO_WELCOME)

@@ -27,6 +27,7 @@ void hello_append(struct buf *out, const struct hello *hello)
     put_u64(out, hello->incarnation);
     put_u64(out, hello->dial);
     buf_append(out, bytes_of(hello->nonce, HELLO_NONCE_SIZE));
+    put_u64(out, hello->epoch);
     ASSERT(out->size - before == HELLO_SIZE);
 }
 
@@ -54,11 +55,13 @@ bool hello_decode(struct bytes in, struct hello *out)
     out->incarnation = read_u64(&fields);
     out->dial = read_u64(&fields);
     struct bytes nonce = read_bytes(&fields, HELLO_NONCE_SIZE);
+    out->epoch = read_u64(&fields);
     if (!fields_are_complete(&fields) || !bytes_equal(magic, bytes_of(HELLO_MAGIC, MAGIC_SIZE)))
         return false;
     memcpy(out->nonce, nonce.data, HELLO_NONCE_SIZE);
     return has_leader <= 1 && out->channel < PEERS_CHANNELS && out->from_node != 0 &&
-           out->from_store != 0 && out->incarnation != 0 && out->dial != 0;
+           out->from_store != 0 && out->incarnation != 0 && out->dial != 0 &&
+           out->epoch <= UINT32_MAX;
 }
 
 const char *hello_verdict_text(enum hello_verdict verdict)
@@ -79,6 +82,8 @@ const char *hello_verdict_text(enum hello_verdict verdict)
         [HELLO_SECRET_DIFFERS] = "different cluster-secret",
         [HELLO_RETRY] = "new member: dial again",
         [HELLO_RUNS_TWICE] = "another process runs with a copy of the same data directory",
+        [HELLO_MODE_DIFFERS] = "memory-only must be the same on all nodes",
+        [HELLO_EPOCH_DIFFERS] = "different epochs: the node with the older one discards its data",
     };
     return verdict < HELLO_VERDICTS ? texts[verdict] : "unknown reason";
 }
@@ -92,6 +97,8 @@ enum hello_verdict hello_check(const struct hello *hello, const struct hello_sel
         return HELLO_CLUSTER_DIFFERS;
     if (hello->cluster_id == 0 && self->cluster_id == 0 && self->refuses_formation)
         return HELLO_CLUSTER_DIFFERS;
+    if ((hello->epoch == 0) != (self->epoch == 0))
+        return HELLO_MODE_DIFFERS;
     return hello->to_node == self->node ? HELLO_WELCOME : HELLO_WRONG_NODE;
 }
 
@@ -125,7 +132,7 @@ enum hello_verdict hello_check_member(const struct hello *hello, const struct he
         return HELLO_NOT_A_MEMBER;
     if (member->store_id != 0 && member->store_id != hello->from_store)
         return HELLO_STORE_DIFFERS;
-    return HELLO_WELCOME;
+    return hello->epoch == self->epoch ? HELLO_WELCOME : HELLO_EPOCH_DIFFERS;
 }
 
 void hello_append_address(struct buf *out, const struct member *address)

@@ -8,11 +8,11 @@
 #include "raft/peers/peers.h"
 
 enum {
-    /* The format of all that nodes send to each other (UPGRADES.md). A greeting has the same layout
-     * in each protocol, so that a refusal can name the node and both numbers. */
+    /* The format of all that nodes send to each other (UPGRADES.md). A greeting begins with the
+       same fields in each protocol, so that a refusal can name the node and both numbers. */
     HELLO_PROTOCOL = 19,
     HELLO_NONCE_SIZE = 32,
-    HELLO_SIZE = 104,
+    HELLO_SIZE = 112,
     HELLO_VIEW_SIZE_MAX = 16 + MEMBERS_SIZE_MAX,
     HELLO_ADDRESS_SIZE_MAX = 5 + MEMBERS_HOST_MAX,
 };
@@ -30,6 +30,7 @@ struct hello {
     uint64_t incarnation;       /* random number of the sender's process */
     uint64_t dial;              /* number of this dial on the dialler; the challenge repeats it */
     uint8_t nonce[HELLO_NONCE_SIZE];
+    uint64_t epoch; /* see peers_options */
 };
 
 void hello_append(struct buf *out, const struct hello *hello);
@@ -54,7 +55,9 @@ enum hello_verdict {
     /* The dialler must dial again. Before the proof, the acceptor did not know the membership or
      * the current store id of the dialler. */
     HELLO_RETRY = 11,
-    HELLO_RUNS_TWICE = 12, /* another process with the same store id has a link, and responds */
+    HELLO_RUNS_TWICE = 12,   /* another process with the same store id has a link, and responds */
+    HELLO_MODE_DIFFERS = 13, /* only one of the nodes has a volatile log */
+    HELLO_EPOCH_DIFFERS = 14,
     HELLO_VERDICTS,
 };
 
@@ -67,6 +70,7 @@ struct hello_self {
     uint64_t store_id;
     bool refuses_formation; /* see peers_options */
     struct version_range versions;
+    uint64_t epoch;
 };
 
 /* Checks a greeting before the proof is received: versions, cluster and to_node. */
@@ -77,8 +81,8 @@ void hello_explain_versions(struct buf *out, const struct hello *hello,
                             const struct hello_self *self);
 
 /* Checks a greeting after the proof was verified. Repeats the checks of hello_check, and also
- * checks the membership and both store ids. `member` is the member record of the other node; NULL
- * if it is not a member. */
+ * checks the membership, both store ids and the epoch. `member` is the member record of the other
+ * node; NULL if it is not a member. */
 MUST_USE enum hello_verdict hello_check_member(const struct hello *hello,
                                                const struct hello_self *self,
                                                const struct peers_member *member);

@@ -213,7 +213,8 @@ struct peers {
     struct loop *loop;
     struct prng prng;
     struct hello_self self;
-    bool has_leader; /* see peers_set_has_leader */
+    uint64_t newest_epoch; /* of the members with another epoch */
+    bool has_leader;       /* see peers_set_has_leader */
     struct turn_time now;
     struct peers_view view; /* the membership view of this node's own log */
     struct received_view *views[VIEWS_MAX];
@@ -334,6 +335,8 @@ enum hello_verdict handshake_check_before_proof(const struct peers *peers,
 /* Returns the acceptor's verdict about a dialler whose proof was valid. */
 enum hello_verdict handshake_check_dialler(struct peers *peers, const struct hello *hello,
                                            const struct peers_view *view);
+/* hello_check_member, which also records a newer epoch. */
+enum hello_verdict handshake_check_member(struct peers *peers, const struct hello *hello);
 /* Stores the view that the dialler received from the acceptor together with this verdict. */
 void handshake_store_view(struct peers *peers, const struct hello *challenge,
                           enum hello_verdict verdict, const struct peers_view *view);

@@ -159,6 +159,22 @@ void peers_set_cluster(struct peers *peers, uint64_t cluster_id)
         close_links_if(peers, peers->peers[i], has_other_cluster);
 }
 
+uint64_t peers_newest_epoch(const struct peers *peers)
+{
+    return peers->newest_epoch > peers->self.epoch ? peers->newest_epoch : peers->self.epoch;
+}
+
+void peers_set_epoch(struct peers *peers, uint64_t epoch)
+{
+    ASSERT(epoch > peers->self.epoch && peers->self.epoch != 0);
+    peers->self.epoch = epoch;
+    for (size_t i = 0; i < peers->peer_count; i++) {
+        close_links(peers, peers->peers[i]);
+        for (int channel = 0; channel < PEERS_CHANNELS; channel++)
+            peers->peers[i]->channels[channel].dial_at_us = peers->now.boot_us;
+    }
+}
+
 uint64_t peers_store_id(const struct peers *peers, uint64_t node)
 {
     const struct peer *peer = peers_find(peers, node);

@@ -7,6 +7,7 @@ enum {
     FLAG_YES = 1 << 0,
     FLAG_ROWS_LOST = 1 << 1,
     FLAG_UNVERIFIED = 1 << 2,
+    FLAG_MEMORY_LOST = 1 << 3,
     /* The upper bits of the flags of an answer are the sender's health level. */
     HEALTH_LEVEL_SHIFT = 4,
 };
@@ -22,10 +23,12 @@ static uint8_t message_flags(const struct raft_message *message)
     switch (message->kind) {
     case RAFT_PRE_VOTE:
     case RAFT_VOTE:
-        return message->vote.is_transfer ? FLAG_YES : 0;
+        return (uint8_t)((message->vote.is_transfer ? FLAG_YES : 0) |
+                         (message->vote.is_poll ? FLAG_MEMORY_LOST : 0));
     case RAFT_PRE_VOTE_ANSWER:
     case RAFT_VOTE_ANSWER:
-        return message->vote_answer.is_granted ? FLAG_YES : 0;
+        return (uint8_t)((message->vote_answer.is_granted ? FLAG_YES : 0) |
+                         (message->vote_answer.memory_lost ? FLAG_MEMORY_LOST : 0));
     case RAFT_APPEND_ANSWER:
         return (uint8_t)((append->is_accepted ? FLAG_YES : 0) |
                          (append->rows_lost ? FLAG_ROWS_LOST : 0) |
@@ -34,6 +37,7 @@ static uint8_t message_flags(const struct raft_message *message)
         return (uint8_t)((message->heartbeat_answer.has_diverged ? FLAG_YES : 0) |
                          (message->heartbeat_answer.rows_lost ? FLAG_ROWS_LOST : 0) |
                          (message->heartbeat_answer.is_unverified ? FLAG_UNVERIFIED : 0) |
+                         (message->heartbeat_answer.memory_lost ? FLAG_MEMORY_LOST : 0) |
                          message->heartbeat_answer.health_level << HEALTH_LEVEL_SHIFT);
     case RAFT_HEARTBEAT:
         return message->heartbeat.entries_lost ? FLAG_YES : 0;
@@ -90,6 +94,7 @@ void message_append(struct buf *out, uint32_t group, const struct raft_message *
         put_u64(out, message->heartbeat.round);
         put_u64(out, message->heartbeat.commit);
         put_u64(out, message->heartbeat.excess_commit);
+        put_u64(out, message->heartbeat.last_index);
         return;
     case RAFT_HEARTBEAT_ANSWER:
         put_u64(out, message->heartbeat_answer.round);
@@ -101,6 +106,8 @@ void message_append(struct buf *out, uint32_t group, const struct raft_message *
         return;
     case RAFT_PRE_VOTE_ANSWER:
     case RAFT_VOTE_ANSWER:
+        put_u64(out, message->vote_answer.voters_hash);
+        return;
     case RAFT_TIMEOUT_NOW:
         return;
     }
@@ -206,12 +213,15 @@ static bool decode_body(struct fields *in, uint8_t flags, struct message_scratch
     case RAFT_PRE_VOTE:
     case RAFT_VOTE:
         message->vote.is_transfer = (flags & FLAG_YES) != 0;
+        message->vote.is_poll = (flags & FLAG_MEMORY_LOST) != 0;
         message->vote.last_index = read_u64(in);
         message->vote.last_term = read_u64(in);
         return true;
     case RAFT_PRE_VOTE_ANSWER:
     case RAFT_VOTE_ANSWER:
         message->vote_answer.is_granted = (flags & FLAG_YES) != 0;
+        message->vote_answer.memory_lost = (flags & FLAG_MEMORY_LOST) != 0;
+        message->vote_answer.voters_hash = read_u64(in);
         return true;
     case RAFT_APPEND:
         return decode_append(in, scratch, out);
@@ -223,9 +233,11 @@ static bool decode_body(struct fields *in, uint8_t flags, struct message_scratch
         message->heartbeat.round = read_u64(in);
         message->heartbeat.commit = read_u64(in);
         message->heartbeat.excess_commit = read_u64(in);
+        message->heartbeat.last_index = read_u64(in);
         return true;
     case RAFT_HEARTBEAT_ANSWER:
         message->heartbeat_answer.has_diverged = (flags & FLAG_YES) != 0;
+        message->heartbeat_answer.memory_lost = (flags & FLAG_MEMORY_LOST) != 0;
         message->heartbeat_answer.rows_lost = (flags & FLAG_ROWS_LOST) != 0;
         message->heartbeat_answer.is_unverified = (flags & FLAG_UNVERIFIED) != 0;
         message->heartbeat_answer.health_level = flags >> HEALTH_LEVEL_SHIFT;

@@ -86,7 +86,8 @@ bool peers_open(struct peers **out, const struct peers_options *options, uint64_
         options->node,
         options->store_id,
         options->refuses_formation,
-        {version_max(options->required_version, VERSION_OLDEST), VERSION_NEWEST}};
+        {version_max(options->required_version, VERSION_OLDEST), VERSION_NEWEST},
+        options->epoch};
     peers->now.boot_us = boot_us;
     list_init(&peers->resolutions);
     peers->rpc = rpc_new(peers_rpc_wire(peers), options->log);

@@ -125,6 +125,7 @@ struct peers_options {
     /* While this node has no cluster, it refuses nodes without one. So no cluster is founded with
      * this node. */
     bool refuses_formation;
+    uint64_t epoch; /* Only nodes of one epoch get links (raft/EPOCHS.md). 0: the log is durable. */
     struct member address; /* is announced to the other nodes; host "": none is */
     /* The directive `cluster`. A peer that is not found at its address is also dialled at this
      * one. */
@@ -198,6 +199,11 @@ void peers_set_view(struct peers *peers, const struct peers_view *view);
 /* To be called when this node has formed or joined a cluster. From now on nodes of other clusters
  * are refused, and existing links to them are closed. */
 void peers_set_cluster(struct peers *peers, uint64_t cluster_id);
+/* Returns the highest epoch of this node and of the members that it has met. */
+uint64_t peers_newest_epoch(const struct peers *peers);
+/* Closes all links, without their unread input. REQUIRES: the epoch is higher than the present one.
+ */
+void peers_set_epoch(struct peers *peers, uint64_t epoch);
 
 /* Refuses programs that do not know this version from now on, and ends the links to them. The
  * version never decreases. May be called while inputs are read. */

@@ -23,6 +23,7 @@ bool peers_wire_handshake(struct peers *dialler, struct peers *acceptor)
         .to_node = acceptor->self.node,
         .to_store = peer->member.store_id,
         .incarnation = dialler->options.incarnation,
+        .epoch = dialler->self.epoch,
         .dial = UINT64_MAX, /* never stale, because the caller decides when there is a link */
     };
     if (handshake_check_before_proof(acceptor, &hello) != HELLO_WELCOME)
@@ -37,10 +38,12 @@ bool peers_wire_handshake(struct peers *dialler, struct peers *acceptor)
                               .from_node = acceptor->self.node,
                               .from_store = acceptor->self.store_id,
                               .to_node = dialler->self.node,
+                              .epoch = acceptor->self.epoch,
                               .incarnation = acceptor->options.incarnation};
     claims_record(dialler, &challenge, &acceptor->options.address, false);
     claims_record_rival(dialler, &challenge);
     handshake_store_view(dialler, &challenge, verdict, &acceptor->view);
+    (void)handshake_check_member(dialler, &challenge);
     bool is_welcome = verdict == HELLO_WELCOME;
     if (is_welcome) {
         store_identity(peer, acceptor);

@@ -72,8 +72,9 @@ struct receiving {
     uint64_t node, stream;
     struct store_meta meta;
     struct buf members, lineage; /* `meta` points to these bytes */
-    struct buf arrived;          /* received bytes that no job is writing yet */
-    struct buf writing;          /* complete rows that the current job is writing */
+    struct buf journal_position;
+    struct buf arrived; /* received bytes that no job is writing yet */
+    struct buf writing; /* complete rows that the current job is writing */
     /* M and N rows, which the object cache needs when the shard switches to the new rows. */
     struct buf meta_rows;
     bool is_complete; /* the last chunk has arrived */

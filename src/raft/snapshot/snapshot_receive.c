@@ -21,6 +21,7 @@ void receiving_free(struct receiving *receiving)
 {
     buf_free(&receiving->members);
     buf_free(&receiving->lineage);
+    buf_free(&receiving->journal_position);
     buf_free(&receiving->arrived);
     buf_free(&receiving->writing);
     buf_free(&receiving->meta_rows);
@@ -41,6 +42,7 @@ static bool decode_first_message(struct bytes payload, struct receiving *receivi
     receiving->meta.applied_term = read_u64(&fields);
     receiving->meta.stamp_us = read_u64(&fields);
     struct bytes lineage = read_sized(&fields);
+    buf_append(&receiving->journal_position, read_sized(&fields));
     if (fields.is_short || version != SNAPSHOT_VERSION || receiving->meta.applied_index == 0 ||
         receiving->meta.applied_index > INDEX_MAX || receiving->meta.applied_term == 0 ||
         !lineage_is_valid(lineage) || !members_decode(fields.rest, &members) ||
@@ -66,6 +68,7 @@ void receiving_handle_open(struct snapshots *snapshots, const struct peers_input
                              .begun_us = snapshots->now_us,
                              .moved_us = snapshots->now_us};
     if (!decode_first_message(input->stream.payload, &next) || receiving->state != RECEIVING_NONE ||
+        !shard_accepts_journal_position(shard, buf_bytes(&next.journal_position)) ||
         !shard_accepts_snapshot(shard, input->node, &next.meta)) {
         snapshots_stop_stream(snapshots, input->node, input->stream.stream, false);
         receiving_free(&next);
@@ -244,6 +247,8 @@ static void switch_to_new_rows(struct snapshots *snapshots, uint32_t id,
         return;
     }
     shard_import_adopt(shard, &receiving->import, snapshots->now_us);
+    shard_adopt_journal_position(shard, buf_bytes(&receiving->journal_position),
+                                 buf_bytes(&receiving->meta_rows));
     snapshots->options.installed(snapshots->options.context, id, receiving->meta.applied_index,
                                  buf_bytes(&receiving->meta_rows));
     shard_set_frozen(shard, false);

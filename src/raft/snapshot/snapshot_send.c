@@ -76,6 +76,10 @@ static enum peers_err open_stream(struct snapshots *snapshots, struct sending *s
     put_u64(&payload, meta->applied_term);
     put_u64(&payload, meta->stamp_us);
     put_sized(&payload, meta->lineage);
+    struct buf journal = {0};
+    shard_append_journal_position(shard_at(snapshots, sending->shard), &journal);
+    put_sized(&payload, buf_bytes(&journal));
+    buf_free(&journal);
     buf_append(&payload, meta->members);
     enum peers_err err = peers_stream_open(snapshots->options.peers, sending->node, sending->shard,
                                            buf_bytes(&payload), &sending->stream);

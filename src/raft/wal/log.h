@@ -48,6 +48,7 @@ enum wal_task_kind {
 struct wal_task {
     struct job job;
     struct wal_writer *writer;
+    struct journal *journal; /* WRITE: if not NULL, it is written instead of the batch */
     enum wal_task_kind kind;
     struct wal_batch *batch; /* WRITE: the batch; NULL: only a sync */
     bool sync;               /* WRITE: fdatasync afterwards */
@@ -74,6 +75,7 @@ struct wal {
     uint32_t group_count;
     enum wal_sync sync;
     struct wal_group *groups;
+    struct journal *journal; /* NULL: the log is not volatile */
 
     struct wal_batch batches[2];
     struct wal_batch *collecting;

@@ -11,6 +11,7 @@
 #include "raft/wal/wal.h"
 
 #include "base/util/mem.h"
+#include "raft/wal/journal.h"
 #include "raft/wal/log.h"
 
 enum { SYNC_EVERY_US = 1000 * 1000 };
@@ -36,6 +37,29 @@ void wal_free(struct wal *wal)
     buf_free(&wal->segments);
     mem_free(wal->dir);
     mem_free(wal);
+}
+
+bool wal_make_volatile(struct wal *wal, struct journal *journal, struct wal_recovery *recovery,
+                       struct buf *error)
+{
+    ASSERT(recovery->fresh && wal->journal == NULL);
+    for (uint32_t id = 0; id < wal->group_count; id++) {
+        struct wal_group_state *state = &recovery->groups[id];
+        journal_recover(journal, id, state);
+        wal_put_hard_state(wal, id, state->hard);
+        wal_put_reset(wal, id, state->base, buf_bytes(&state->members));
+        for (size_t i = 0; i < state->entry_count; i++)
+            wal_append(wal, id, state->entries[i]);
+        recovery->fresh &= state->hard.term == 0;
+    }
+    wal->journal = wal->task.journal = journal;
+    journal_encode(journal);
+    return journal_write(journal, error) == DISK_OK;
+}
+
+struct journal *wal_journal(const struct wal *wal)
+{
+    return wal->journal;
 }
 
 /* ---- collecting ---- */
@@ -75,6 +99,8 @@ void wal_append(struct wal *wal, uint32_t group, struct entry *entry)
     ASSERT(entry->index > at->collected.flushed.index);
     wal_terms_set(&at->terms, entry->index, entry->term);
     at->last = entry->index;
+    if (wal->journal != NULL)
+        journal_put_entry(wal->journal, group, entry);
 }
 
 void wal_sync_collecting_batch(struct wal *wal)
@@ -90,6 +116,8 @@ void wal_put_hard_state(struct wal *wal, uint32_t group, struct wal_hard_state h
     struct wal_opening_state *facts = get_state_to_change(wal, group);
     ASSERT(hard.term >= facts->hard.term);
     facts->hard = hard;
+    if (wal->journal != NULL)
+        journal_put_hard_state(wal->journal, group, hard);
     struct wal_record record = {
         .kind = WAL_RECORD_HARD, .group = group, .index = hard.vote, .term = hard.term};
     wal_batch_add_record(wal->collecting, &record);
@@ -124,6 +152,8 @@ void wal_put_flushed_index(struct wal *wal, uint32_t group, struct wal_position 
     facts->flushed = position;
     set_members(facts, members);
     add_position_record(wal, WAL_RECORD_FLUSHED, group, position, members);
+    if (wal->journal != NULL)
+        journal_fold(wal->journal, group, position.index);
 }
 
 /* Adds a record with the new log start. The entries up to the log start are deleted later, together
@@ -154,6 +184,8 @@ void wal_put_reset(struct wal *wal, uint32_t group, struct wal_position position
     wal_terms_clear(&at->terms);
     at->last = position.index;
     add_position_record(wal, WAL_RECORD_RESET, group, position, members);
+    if (wal->journal != NULL)
+        journal_reset(wal->journal, group, position.term, members);
 }
 
 uint64_t wal_collecting_batch(const struct wal *wal)
@@ -229,13 +261,23 @@ static enum wal_result write_task_batch(struct wal_task *task)
     return result;
 }
 
+static enum wal_result write_journal(struct wal_task *task)
+{
+    buf_clear(&task->writer->error);
+    enum disk_err err = journal_write(task->journal, &task->writer->error);
+    if (err == DISK_OK)
+        return WAL_RESULT_OK;
+    buf_append_u8(&task->writer->error, 0);
+    return err == DISK_FULL ? WAL_RESULT_FULL : WAL_RESULT_FAILED;
+}
+
 /* Runs on the WAL thread. The loop does not touch `task` or `writer` until end_task. */
 static void run_task(struct job *job)
 {
     struct wal_task *task = CONTAINER_OF(job, struct wal_task, job);
     switch (task->kind) {
     case WAL_TASK_WRITE:
-        task->result = write_task_batch(task);
+        task->result = task->journal != NULL ? write_journal(task) : write_task_batch(task);
         return;
     case WAL_TASK_PREPARE:
         task->result = wal_writer_prepare_segment(task->writer, 0);
@@ -303,7 +345,10 @@ static void close_batch(struct wal *wal)
     struct wal_task *task = &wal->task;
     struct wal_batch *batch = wal->collecting;
     wal_batch_close(batch);
-    bool fits = wal_batch_size(batch) <= wal->writer.size - wal->writer.offset;
+    if (wal->journal != NULL)
+        journal_encode(wal->journal);
+    bool fits =
+        wal->journal != NULL || wal_batch_size(batch) <= wal->writer.size - wal->writer.offset;
     task->segment = fits ? wal->writer.segment : wal->writer.segment + 1;
     if (!fits)
         wal_fill_opening_batch(wal, &task->opening);
@@ -441,7 +486,8 @@ static void finish_written_batch(struct wal *wal)
     if (wal->task.batch != NULL) {
         ASSERT(wal->task.batch == wal->in_flight);
         ASSERT(wal->task.segment == wal->writer.segment);
-        update_live_entries(wal, wal->in_flight);
+        if (wal->journal == NULL)
+            update_live_entries(wal, wal->in_flight);
         wal_batch_clear(wal->in_flight);
         wal->in_flight = NULL;
         wal->written++;
@@ -528,14 +574,20 @@ static bool is_small_write(const struct wal *wal)
     return size <= WAL_WRITE_INLINE_MAX && size <= wal->writer.size - wal->writer.offset;
 }
 
+static bool is_quick_write(const struct wal *wal, bool may_sync)
+{
+    if (wal->journal != NULL)
+        return !journal_has_changes(wal->journal);
+    return is_small_write(wal) && (may_sync || (!needs_sync(wal, wal->collecting) &&
+                                                !wal_writer_must_write_back(&wal->writer)));
+}
+
 /* Runs the task of the WAL thread on the calling thread. That saves two thread switches for each
  * small batch. */
 bool wal_write_inline(struct wal *wal, bool may_sync)
 {
     if (wal->busy || wal->trouble != WAL_TROUBLE_NONE || wal->in_flight != NULL ||
-        wal_batch_is_empty(wal->collecting) || !is_small_write(wal) ||
-        (!may_sync && needs_sync(wal, wal->collecting)) ||
-        (!may_sync && wal_writer_must_write_back(&wal->writer)))
+        wal_batch_is_empty(wal->collecting) || !is_quick_write(wal, may_sync))
         return false;
     close_batch(wal);
     prepare_write_task(wal);

@@ -48,6 +48,7 @@ enum wal_err {
     WAL_DISK, /* a disk operation failed, or the disk is full */
 };
 
+struct journal;
 struct wal;
 
 struct wal_options {
@@ -104,6 +105,13 @@ MUST_USE enum wal_err wal_open(struct wal **out, struct disk *disk,
                                const struct wal_options *options, struct wal_recovery **recovery,
                                struct buf *note, struct buf *error);
 void wal_recovery_free(struct wal_recovery *recovery); /* releases the entries; NULL is legal */
+
+/* Makes the log volatile: it writes no batch any more, and only the journal is durable (journal.h).
+ * The log and `recovery` continue from the journal, which is borrowed until wal_free. Blocks.
+ * REQUIRES: wal_open has just returned a fresh log. */
+MUST_USE bool wal_make_volatile(struct wal *wal, struct journal *journal,
+                                struct wal_recovery *recovery, struct buf *error);
+struct journal *wal_journal(const struct wal *wal); /* NULL: the log is not volatile */
 
 /* Replaces the log by one short segment if no entry is needed any more, so that the next start has
  * almost nothing to read. Call it before wal_free at an orderly stop. Blocks. If a step fails, the
@@ -175,7 +183,8 @@ enum { WAL_WRITE_INLINE_MAX = 64 << 10 };
  * cache: a batch after which a sync is due is not written. If may_sync is true, the call also syncs
  * the log when that is due, so it may block as long as the disk needs. Returns true if the batch
  * was written. Otherwise nothing has changed, or the disk refused the write, which wal_failed and
- * wal_is_full report as after a job. wal_submit does the remaining work. */
+ * wal_is_full report as after a job. wal_submit does the remaining work. A volatile log completes
+ * each batch here, unless its journal has changes. */
 bool wal_write_inline(struct wal *wal, bool may_sync);
 
 bool wal_is_busy(const struct wal *wal); /* a job is in flight */

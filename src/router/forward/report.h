@@ -37,10 +37,13 @@ enum report_flag {
     /* CLIENT TRACKING with transactions over several shards: the report has `positions`. The origin
      * returns the result only when it has applied them, and the leaders announce their commits. */
     REPORT_FLAG_POSITIONS = 1 << 4,
-    /* A transaction over shards fails if it would wake a blocked request. */
+    /* A transaction over shards fails if it would wake a blocked request, or with REPORT_CONTENDED
+       after a few conflicts. */
     REPORT_FLAG_WAITERS = 1 << 5,
     REPORT_FLAGS = (1 << 6) - 1,
 };
+
+#define REPORT_CONTENDED "TRYAGAIN Other transactions use the keys"
 
 struct report_options {
     uint8_t flags; /* enum report_flag */

@@ -197,6 +197,7 @@ struct pipeline_batch {
     struct buf replies; /* the answer, whose next reply begins at `at` */
     size_t at;
     uint64_t busy_us; /* the share of each request */
+    uint32_t backoff; /* requests without a batch after the last failed writes */
     bool has_writes;
 };
 

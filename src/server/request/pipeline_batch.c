@@ -24,6 +24,10 @@
 enum {
     /* A transaction over shards takes about three round trips itself. */
     ROUND_TRIPS_MIN = 4,
+    /* Failed attempts delay the single writes of other clients, so they must be rare. */
+    BACKOFF_MIN = 1024,
+    BACKOFF_FACTOR = 4,
+    BACKOFF_MAX = 16384,
 };
 
 static struct pipeline_batch *batch_of(const struct session *session)
@@ -163,6 +167,18 @@ static bool may_have_taken_effect(const struct origin_answer *answer)
            (answer->report.flags & REPORT_IS_TRUNCATED) != 0;
 }
 
+static bool was_contended(const struct origin_answer *answer)
+{
+    return answer->result == ORIGIN_ANSWERED &&
+           bytes_start_with(answer->reply, BYTES_LITERAL("-" EXEC_DISCARDED REPORT_CONTENDED));
+}
+
+static uint32_t raise_backoff(struct pipeline_batch *batch)
+{
+    uint32_t raised = batch->backoff * BACKOFF_FACTOR + BACKOFF_MIN;
+    return batch->backoff = raised < BACKOFF_MAX ? raised : BACKOFF_MAX;
+}
+
 void pipeline_batch_handle_answer(struct session *session, const struct origin_answer *answer)
 {
     struct pipeline_batch *batch = batch_of(session);
@@ -173,7 +189,7 @@ void pipeline_batch_handle_answer(struct session *session, const struct origin_a
         for (uint32_t i = 0; i < batch->count; i++)
             buf_append_string(&batch->replies, FORWARDING_UNKNOWN);
     } else if (batch->at == 0) {
-        batch->unbatched = batch->count;
+        batch->unbatched = was_contended(answer) ? raise_backoff(batch) : batch->count;
         batch->count = 0;
     } else {
         buf_append(&batch->replies, answer->reply);
@@ -214,5 +230,5 @@ void pipeline_batch_drop(struct session *session)
 {
     struct pipeline_batch *batch = batch_of(session);
     buf_free(&batch->replies);
-    *batch = (struct pipeline_batch){0};
+    *batch = (struct pipeline_batch){.backoff = batch->backoff * 7 / 8};
 }

@@ -46,14 +46,6 @@ static void write_redirect_to_leader(const struct exec_redirect *redirect,
                     port);
 }
 
-/* Only a client of Redis Cluster expects this error. */
-static const char *explain_cross_slot(const struct session *session)
-{
-    if (uses_cluster_mode(session) || !session->sessions->config->memory_only)
-        return "";
-    return ". With memory-only, a request can use only one shard; set `shards 1`";
-}
-
 void redirect_write_error(const struct exec_redirect *redirect, const struct session *session,
                           struct reply *reply)
 {
@@ -65,7 +57,7 @@ void redirect_write_error(const struct exec_redirect *redirect, const struct ses
             reply_error(reply, "CLUSTERDOWN The shard of slot %u has no leader", redirect->slot);
         return;
     case EXEC_REDIRECT_CROSS_SLOT:
-        reply_error(reply, "%s%s", CALL_CROSS_SLOT, explain_cross_slot(session));
+        reply_error(reply, "%s", CALL_CROSS_SLOT);
         return;
     case EXEC_REDIRECT_NONE:
         break;

@@ -225,6 +225,8 @@ static enum refusal_reason find_refusal_reason(struct refusal *refusal,
         return REFUSAL_AUTH;
     if ((command->runs & RUN_IN_CLUSTER) != 0 && !session->sessions->config->cluster_enabled)
         return REFUSAL_NO_CLUSTER;
+    if (command_is_service(command) && session->sessions->config->memory_only)
+        return REFUSAL_VOLATILE;
     if (session->transaction != NULL && (command->flags & CMD_NO_MULTI) != 0)
         return REFUSAL_NO_MULTI;
     if (is_denied_by_acl(refusal, session))
@@ -365,6 +367,14 @@ static void append_doubt(struct buf *out, const struct requests *requests)
                                "these data by CONFIG SET accept-partial-transactions yes");
 }
 
+static void append_subscribed_error(struct buf *out, const struct refusal *refusal)
+{
+    buf_append_string(out, "Can't execute '");
+    command_append_name(refusal->command, refusal->container, out);
+    buf_append_string(out, "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET "
+                           "are allowed in this context");
+}
+
 /* Appends the text of the error without its code, and sets *code. */
 static void append_error_text(struct buf *out, const struct refusal *refusal,
                               const struct session *session, const char **code)
@@ -401,6 +411,9 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
     case REFUSAL_NO_MULTI:
         buf_append_string(out, "Command not allowed inside a transaction");
         break;
+    case REFUSAL_VOLATILE:
+        buf_append_string(out, COMMAND_NEEDS_DURABILITY);
+        break;
     case REFUSAL_NO_CLUSTER:
         buf_append_string(out, "This instance has cluster support disabled");
         break;
@@ -428,10 +441,7 @@ static void append_error_text(struct buf *out, const struct refusal *refusal,
         append_error_with_code(out, admit_busy_error(session->sessions->exec), code);
         break;
     case REFUSAL_SUBSCRIBED:
-        buf_append_string(out, "Can't execute '");
-        command_append_name(refusal->command, refusal->container, out);
-        buf_append_string(out, "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET "
-                               "are allowed in this context");
+        append_subscribed_error(out, refusal);
         break;
     case REFUSAL_MONITOR:
         buf_append_string(out, "Replica can't interact with the keyspace");

@@ -15,6 +15,7 @@ enum refusal_reason {
     REFUSAL_STALE_USERS, /* this node may not know the present users (stale_users.h) */
     REFUSAL_AUTH,        /* the client is not authenticated */
     REFUSAL_NO_CLUSTER,  /* the command needs cluster-enabled */
+    REFUSAL_VOLATILE,    /* a service promises durability, and the rows are only in memory */
     REFUSAL_NO_MULTI,    /* the command is not allowed in a transaction */
     REFUSAL_LONG_KEY,    /* a key is longer than OBJECT_KEY_MAX */
     REFUSAL_ACL,         /* the user lacks a permission */

@@ -23,10 +23,10 @@
 #include "server/request/once.h"
 #include "server/request/outbox.h"
 #include "server/request/pause.h"
+#include "server/request/read_run.h"
 #include "server/request/redirect.h"
 #include "server/request/refusal.h"
 #include "server/request/requests.h"
-#include "server/request/read_run.h"
 
 static void execute_without_shard(struct session *session, const struct command *command)
 {

@@ -51,10 +51,6 @@ static const char *find_error(const struct script_kill *kill, bool is_answered)
     case EXEC_KILL_NONE:
         return is_answered ? "NOTBUSY No scripts in execution right now."
                            : "TRYAGAIN A node has not answered; the other nodes execute no script";
-    case EXEC_KILL_REFUSED:
-        return "UNKILLABLE Sorry the script already executed write commands against the dataset. "
-               "You can either wait the script termination or kill the server in a hard way using "
-               "the SHUTDOWN NOSAVE command.";
     case EXEC_KILL_OTHER:
         return kill->is_function ? EXEC_BUSY_SCRIPT : EXEC_BUSY_FUNCTION;
     }

@@ -325,14 +325,16 @@ static bool add_user_from_line(struct users *users, struct bytes line, struct bu
                                bytes_of(line.data + size, line.size - size), error);
 }
 
-static bool load_acl_file(struct users *users, struct buf *error)
+static bool load_acl_file(struct users *users, struct buf *text, struct buf *error)
 {
     const char *path = users->config->aclfile;
-    struct buf text = {0}, why = {0};
-    bool is_good = text_file_read(path, &text);
+    struct buf why = {0};
+    bool is_good = text->size > 0 || text_file_read(path, text);
     if (!is_good)
         buf_printf(error, "aclfile: %s: %s", path, strerror(errno));
-    struct bytes rest = buf_bytes(&text), line;
+    if (text->size == 0)
+        buf_append_string(text, "\n");
+    struct bytes rest = buf_bytes(text), line;
     int number = 0;
     while (is_good && acl_next_line(&rest, &line, &number)) {
         is_good = add_user_from_line(users, line, &why);
@@ -340,11 +342,10 @@ static bool load_acl_file(struct users *users, struct buf *error)
             buf_printf(error, "%s:%d: %.*s", path, number, (int)why.size, (const char *)why.data);
     }
     buf_free(&why);
-    buf_free(&text);
     return is_good;
 }
 
-bool users_create_configured(struct users *users, struct buf *error)
+bool users_create_configured(struct users *users, struct buf *acl_text, struct buf *error)
 {
     const struct config *config = users->config;
     bool has_file = config->aclfile[0] != '\0';
@@ -357,7 +358,7 @@ bool users_create_configured(struct users *users, struct buf *error)
         if (!add_user_from_line(users, bytes_of_string(config->users.items[i]), error))
             return false;
     }
-    if (has_file && !load_acl_file(users, error))
+    if (has_file && !load_acl_file(users, acl_text, error))
         return false;
     add_configured_password(users, &users->standard->permissions);
     return true;

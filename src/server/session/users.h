@@ -86,8 +86,8 @@ void users_init(struct users *users, const struct sessions *sessions);
 void users_fini(struct users *users);
 
 /* Creates the users that the configuration defines. On an invalid line returns false, and *error
- * has the line and the reason. Called at the start. */
-MUST_USE bool users_create_configured(struct users *users, struct buf *error);
+ * has the line and the reason. Called by server_load_users. */
+MUST_USE bool users_create_configured(struct users *users, struct buf *acl_text, struct buf *error);
 
 /* Returns whether ACL SETUSER has stored the user "default" in a catalog entry, which replaces the
  * user of the configuration. */

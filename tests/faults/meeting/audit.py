@@ -104,8 +104,6 @@ class Auditor(Visitor):
             (isinstance(reply, Error) and reply.startswith(REFUSALS))
         if len(replies) > 1 and isinstance(replies[0], Error):
             is_refused = False  # Without MULTI, the commands were executed one by one.
-        if self.stage.is_memory_only and "EVAL" in requests[-1]:
-            is_refused = False  # This mode cannot undo the first writes of a script.
         for register in (self.registers[key] for key in keys):
             register.history.append((value[:10], requests[-1][0], reply))
             if is_done or is_refused:

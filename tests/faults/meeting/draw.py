@@ -34,13 +34,12 @@ def new_memories():
 class Draw:
     """The source of the requests of one client."""
 
-    def __init__(self, seed, tables, ports, memories, can_undo_scripts, admin_weight=1,
+    def __init__(self, seed, tables, ports, memories, admin_weight=1,
                  tags=values.TAGS):
         self.random = random.Random(seed)
         self.tables = tables
         self.ports = ports
         self.memories = memories
-        self.can_undo_scripts = can_undo_scripts
         self.admin_weight = admin_weight  # of the commands of operators
         self.command = None  # whose arguments are being drawn
         self.repeats = 1     # of each repeated argument of this command

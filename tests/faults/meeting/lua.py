@@ -54,8 +54,7 @@ def body(d):
     statements = [wrapped(d, d.one(CALLS if d.chance(0.7) else OTHER_STATEMENTS))
                   for _ in range(d.random.randint(1, 4))]
     if d.chance(0.02):
-        # In the memory-only mode, a script that has written cannot be killed.
-        at = d.random.randint(0, len(statements)) if d.can_undo_scripts else 0
+        at = d.random.randint(0, len(statements))
         statements.insert(at, wrapped(d, d.one(ENDLESS), 0.5))
     return "; ".join([BEGINNING, *statements, f"return {d.one(RESULTS)}"])
 

@@ -112,7 +112,7 @@ def read_state(wire):
     not change. None after an error."""
     listed = wire.ask("SQS", "ListQueues")
     if isinstance(listed, Error):
-        return None
+        return {} if b"memory-only is yes" in listed else None
     names = list(flatten(listed))[1:]
     reads = [["SQS", "GetQueueAttributes", name, "AttributeNames", "All"] for name in names]
     replies = wire.exchange([["MULTI"], *reads, ["EXEC"]])[-1]

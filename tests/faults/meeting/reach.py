@@ -21,7 +21,7 @@ def commands_that_never_succeed():
     try:
         stage.start()
         threading.Thread(target=stage.look_after, args=(1, is_over.is_set), daemon=True).start()
-        draw = Draw(0, tables.load(), stage.ports, new_memories(), can_undo_scripts=False)
+        draw = Draw(0, tables.load(), stage.ports, new_memories())
         draw.extreme_share = 0
         left = list(draw.tables.commands)
         for _ in range(ATTEMPTS):

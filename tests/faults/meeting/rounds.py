@@ -91,7 +91,7 @@ class Round:
 
         def draw(name):
             return Draw(f"{self.seed} {name}", self.tables, self.stage.ports, memories,
-                        not self.stage.is_memory_only, admin_weight, tags)
+                        admin_weight, tags)
         self.sessions = [Session(self.stage, draw(number), is_over, rests=number >= SESSIONS)
                          for number in range(SESSIONS + RESTING_SESSIONS)]
         names = [f"auditor{number}" for number in range(AUDITORS)]

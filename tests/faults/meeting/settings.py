@@ -68,8 +68,7 @@ def configuration(random, directives, given):
         drawn["save"] = "1 100"
     drawn.update(given)
     nodes = int(drawn.pop("nodes"))
-    needs_undo = int(drawn["shards"]) > 1 and drawn["cluster-enabled"] == "no"
-    if nodes == 1 and is_memory_only and not needs_undo:
+    if nodes == 1 and is_memory_only:
         drawn.setdefault("memory-only", "yes")
     return Configuration(nodes, drawn)
 

@@ -205,6 +205,12 @@ static void check_durable(struct cluster *cluster, int node, uint32_t id)
                           id, node + 1, (unsigned long long)s.base,
                           (unsigned long long)s.logged_flushed, (unsigned long long)s.flushed,
                           (unsigned long long)s.applied);
+    /* The entries that will take these indexes could be flushed before they are synced. */
+    if (shard_synced_index(shard) > s.last)
+        cluster_violation(
+            cluster, "L2: shard %u: node %d: entry %llu counts as synced, but the log ends at %llu",
+            id, node + 1, (unsigned long long)shard_synced_index(shard),
+            (unsigned long long)s.last);
     if (!is_installed && flushed.applied_index > raft_stored_index(shard->raft) &&
         cluster->nodes[node].world.options.appendfsync == CONFIG_FSYNC_ALWAYS)
         cluster_violation(

@@ -379,6 +379,7 @@ static bool try_open(struct world *world)
         .disk = world->disk,
         .kv = world->values,
         .stop_fd = -1,
+        .epoch = world->next_epoch,
         .seed = prng_next(&world->prng),
         .long_work_min = world->options.long_work_min,
         .entry_part_size = (size_t)world->options.long_work_min * 20,
@@ -643,6 +644,10 @@ bool world_turn_after(struct world *world, uint64_t step_us)
         if (!world->has_wal_fault)
             world_violation(world, "the node failed without a fault: %s",
                             node_failure(world->node));
+        return false;
+    }
+    if (state == NODE_OUTDATED) {
+        world->next_epoch = node_next_epoch(world->node);
         return false;
     }
     ASSERT(state == NODE_RUNNING);

@@ -55,6 +55,7 @@ struct world {
     struct buf file_values; /* see read_configuration_file */
     struct log log;
     struct node *node;
+    uint64_t next_epoch; /* see NODE_OUTDATED */
 
     struct turn_time now;
     uint32_t disturbed_readings; /* the last ones of these readings of the clock are wrong */

@@ -10,3 +10,4 @@ void copies_run(uint64_t seed, bool is_traced);  /* older copies of data directo
 void outages_run(uint64_t seed, bool is_traced); /* power cuts of all nodes without syncs */
 void backups_run(uint64_t seed, bool is_traced); /* the archive, backups and restores */
 void import_run(uint64_t seed, bool is_traced);  /* REPLICAOF */
+void cache_run(uint64_t seed, bool is_traced);   /* memory-only, with restarts of a majority */

@@ -11,6 +11,7 @@
 #include "base/os/path.h"
 #include "report.h"
 #include "scratch.h"
+#include "raft/wal/journal.h"
 
 /* Locks the directory, so that no server can start there. Prints an error and returns false if a
  * server is running. *fd is -1 if there is no lock file, because no server has ever run there. */
@@ -32,7 +33,7 @@ static enum tool_exit inspect(struct tool *tool, const char *dir)
     struct report report = {.dir = dir, .disk = dry_run_disk_new(disk_read_only())};
     report.env = report.scratch = scratch_env_new(&error);
     enum tool_exit code = TOOL_UNABLE;
-    if (report.env == NULL) {
+    if (report.env == NULL || journal_report_presence(disk_read_only(), dir, &error)) {
         tool_fail_with(tool, code, &error);
     } else {
         report_fill_identity(&report);

@@ -513,6 +513,7 @@ static void values_are_converted_in_the_background_when_the_limit_has_fallen(voi
     (void)state;
     struct fixture *f = new_fixture(0);
     fill(f, "HSET h");
+    call(f, &f->a, "HSET h 7 edited"); /* The hash gets element rows. */
     box_restart(&f->box);
     assert_int_equal(count_element_rows_after_sweeps(f), ELEMENTS);
     set_paged_size(f, PAGED_SIZE);
@@ -526,6 +527,7 @@ static void a_large_value_gets_its_index_instead_of_being_loaded(void **state)
     (void)state;
     struct fixture *f = new_fixture(0);
     fill(f, "HSET h");
+    call(f, &f->a, "HSET h 7 edited"); /* The hash gets element rows. */
     box_turns(&f->box, 5);
     (void)cache_page_out_all(es_of(f)->cache);
     set_paged_size(f, PAGED_SIZE);

@@ -215,13 +215,14 @@ static void check_value(const struct buf *value, uint8_t fill)
 static void check_known_head(struct fixture *fixture, uint32_t key)
 {
     char name[16];
-    struct bytes head;
+    struct buf head = {0};
     uint64_t size;
     fixture->kv->ops->prefetch(fixture->kv, key_of(key, name));
     if (!fixture->kv->ops->head_now(fixture->kv, key_of(key, name), &head, &size))
         return;
     assert_true(fixture->newest[key] % 4 != 0 && !has_expiry(fixture->newest[key]));
-    assert_true(bytes_equal(head, BYTES_LITERAL("\1\0")));
+    assert_true(bytes_equal(buf_bytes(&head), BYTES_LITERAL("\1\0")));
+    buf_free(&head);
     assert_int_equal(size, VALUE_MAX);
     fixture->known_heads++;
 }

@@ -321,8 +321,10 @@ static void raft_keepalive_holds_elections_off(void **state)
             raft_net_tick(net, n);
             assert_true(holds_off(net, n));
         }
-        struct raft_message vote = {
-            .kind = RAFT_PRE_VOTE, .from = 3, .term = term(net, 0) + 1, .vote = {99, 99, false}};
+        struct raft_message vote = {.kind = RAFT_PRE_VOTE,
+                                    .from = 3,
+                                    .term = term(net, 0) + 1,
+                                    .vote = {.last_index = 99, .last_term = 99}};
         (void)give(net, 1, vote);
         drop_all(net);
         assert_true(holds_off(net, 1));

@@ -16,11 +16,13 @@ static void draw(struct prng *prng, enum raft_message_kind kind, struct raft_mes
     switch (kind) {
     case RAFT_PRE_VOTE:
     case RAFT_VOTE:
-        out->vote = (struct raft_vote){prng_next(prng), prng_next(prng), prng_chance(prng, 500000)};
+        out->vote = (struct raft_vote){prng_next(prng), prng_next(prng), prng_chance(prng, 500000),
+                                       prng_chance(prng, 500000)};
         return;
     case RAFT_PRE_VOTE_ANSWER:
     case RAFT_VOTE_ANSWER:
-        out->vote_answer.is_granted = prng_chance(prng, 500000);
+        out->vote_answer = (struct raft_vote_answer){prng_chance(prng, 500000),
+                                                     prng_chance(prng, 500000), prng_next(prng)};
         return;
     case RAFT_APPEND:
         out->append.prev_index = prng_next(prng) >> 2;
@@ -40,8 +42,13 @@ static void draw(struct prng *prng, enum raft_message_kind kind, struct raft_mes
         };
         return;
     case RAFT_HEARTBEAT:
-        out->heartbeat = (struct raft_heartbeat){prng_next(prng), prng_next(prng),
-                                                 prng_chance(prng, 500000), prng_next(prng)};
+        out->heartbeat = (struct raft_heartbeat){
+            .round = prng_next(prng),
+            .commit = prng_next(prng),
+            .entries_lost = prng_chance(prng, 500000),
+            .excess_commit = prng_next(prng),
+            .last_index = prng_next(prng),
+        };
         return;
     case RAFT_HEARTBEAT_ANSWER:
         out->heartbeat_answer = (struct raft_heartbeat_answer){
@@ -49,6 +56,7 @@ static void draw(struct prng *prng, enum raft_message_kind kind, struct raft_mes
             .received = prng_next(prng),
             .has_diverged = prng_chance(prng, 500000),
             .is_unverified = prng_chance(prng, 500000),
+            .memory_lost = prng_chance(prng, 500000),
             .health_level = (uint8_t)prng_below(prng, RAFT_HEALTH_LEVEL_MAX + 1),
             .rows_lost = prng_chance(prng, 500000),
         };

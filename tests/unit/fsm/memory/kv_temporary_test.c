@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "base/util/prng.h"
-#include "fsm/leveldb/kv_temporary.h"
+#include "fsm/memory/kv_temporary.h"
 
 enum { NAMES = 60 };
 

@@ -1,0 +1,464 @@
+/* A cell of an inner node has the lowest key that its child may contain, and the address of this
+ * child.
+ *
+ * Nodes have no reference counts, because the copy of an inner node would have to touch all its
+ * children. As in ZFS, each allocation has the version of its birth instead, and each snapshot ends
+ * a version. A replaced allocation that the newest snapshot can reach enters the dead list of this
+ * snapshot. After its release, the allocation moves to the next older snapshot, or is freed. */
+#include "fsm/memory/btree.h"
+
+#include <string.h>
+
+#include "base/util/assert.h"
+#include "base/util/mem.h"
+#include "fsm/memory/btree_node.h"
+
+enum {
+    NODE_SIZE_MAX = 2048, /* An insert moves half of a leaf. Only long keys make a node larger. */
+    NODE_SIZE_MIN = NODE_SIZE_MAX / 4,
+    FREED_AT_ONCE = 256,
+    /* The head and the slots usually have this size. */
+    LEAF_SLOTS_SIZE = 3 * BTREE_CACHE_LINE_SIZE,
+    INNER_SLOTS_SIZE = 10 * BTREE_CACHE_LINE_SIZE,
+};
+
+struct external {
+    uint64_t birth;
+    uint8_t bytes[];
+};
+
+/* The value of a cell with is_external. */
+struct external_reference {
+    uint8_t head[BTREE_HEAD_SIZE];
+    struct external *rest;
+    size_t rest_size;
+};
+
+struct dead {
+    void *allocation;
+    uint64_t birth;
+};
+
+struct btree_snapshot {
+    struct btree_snapshot *older;
+    const struct btree_node *root;
+    uint64_t version;
+    bool is_released;
+    struct buf dead; /* struct dead */
+};
+
+struct btree {
+    struct btree_node *root;
+    uint64_t version;
+    struct btree_snapshot *newest;
+    bool are_routes_valid; /* No node was split or joined since the last btree_prefetch of a batch.
+                            */
+};
+
+/* ---- cells ---- */
+
+static struct btree_node *child_at(const struct btree_node *node, size_t at)
+{
+    struct btree_node *child;
+    memcpy(&child, btree_node_cell(node, at).value.data, sizeof(struct btree_node *));
+    return child;
+}
+
+static void set_child(struct btree_node *node, size_t at, struct btree_node *child)
+{
+    ptrdiff_t offset = btree_node_cell(node, at).value.data - (uint8_t *)node;
+    memcpy((uint8_t *)node + offset, &child, sizeof(struct btree_node *));
+}
+
+static struct btree_node *insert_child(struct btree_node *node, size_t at, struct bytes key,
+                                       struct btree_node *child)
+{
+    struct btree_cell cell = {.key = key, .value = bytes_of(&child, sizeof(struct btree_node *))};
+    return btree_node_insert(node, at, cell);
+}
+
+static size_t search_child(const struct btree_node *node, struct bytes key)
+{
+    bool is_equal;
+    size_t at = btree_node_search(node, key, &is_equal);
+    ASSERT(is_equal || at > 0);
+    return is_equal ? at : at - 1;
+}
+
+static struct external_reference reference_of(struct btree_cell cell)
+{
+    struct external_reference reference;
+    memcpy(&reference, cell.value.data, sizeof(reference));
+    return reference;
+}
+
+static struct btree_value value_of(struct btree_cell cell)
+{
+    if (!cell.is_external)
+        return (struct btree_value){.head = cell.value};
+    struct external_reference reference = reference_of(cell);
+    return (struct btree_value){bytes_of(cell.value.data, BTREE_HEAD_SIZE),
+                                bytes_of(reference.rest->bytes, reference.rest_size)};
+}
+
+/* ---- the tree ---- */
+
+struct btree *btree_new(void)
+{
+    struct btree *tree = mem_zero(sizeof(*tree));
+    tree->root = btree_node_new(0, 0);
+    return tree;
+}
+
+static void free_subtree(struct btree_node *node)
+{
+    for (size_t at = 0; at < node->count; at++) {
+        if (node->level > 0)
+            free_subtree(child_at(node, at));
+        else if (btree_node_cell(node, at).is_external)
+            mem_free(reference_of(btree_node_cell(node, at)).rest);
+    }
+    mem_free(node);
+}
+
+void btree_free(struct btree *tree)
+{
+    while (btree_collect_some(tree))
+        continue;
+    ASSERT(tree->newest == NULL);
+    free_subtree(tree->root);
+    mem_free(tree);
+}
+
+static void prefetch(const struct btree_node *node, size_t size)
+{
+    for (size_t offset = 0; offset < size; offset += BTREE_CACHE_LINE_SIZE)
+        __builtin_prefetch((const uint8_t *)node + offset);
+}
+
+bool btree_find(const struct btree *tree, struct bytes key, const struct btree_route *guess,
+                struct btree_value *value)
+{
+    const struct btree_node *node = tree->root;
+    bool is_equal;
+    while (node->level > 0) {
+        size_t child = guess == NULL ? search_child(node, key) : guess->at[node->level];
+        node = child_at(node, child < node->count ? child : 0);
+    }
+    size_t at = btree_node_search(node, key, &is_equal);
+    if (is_equal)
+        *value = value_of(btree_node_cell(node, at));
+    return is_equal || (guess != NULL && btree_find(tree, key, NULL, value));
+}
+
+/* The keys descend together, so that their cache misses overlap. The levels above the lowest two
+ * are small enough to stay in the cache. */
+void btree_prefetch(const struct btree *tree, const struct bytes *keys, size_t count,
+                    struct btree_route *routes)
+{
+    const struct btree_node *nodes[BTREE_GROUP_MAX];
+    ASSERT(count <= BTREE_GROUP_MAX);
+    for (size_t i = 0; i < count; i++)
+        nodes[i] = tree->root;
+    for (int level = tree->root->level - 1; level >= 0; level--) {
+        for (size_t i = 0; i < count; i++) {
+            routes[i].at[level + 1] = (uint16_t)search_child(nodes[i], keys[i]);
+            nodes[i] = child_at(nodes[i], routes[i].at[level + 1]);
+            prefetch(nodes[i], level == 0 ? LEAF_SLOTS_SIZE : level == 1 ? INNER_SLOTS_SIZE : 0);
+        }
+        for (size_t i = 0; i < count && level <= 1; i++)
+            btree_node_prefetch_cells(nodes[i], keys[i]);
+    }
+}
+
+/* ---- snapshots ---- */
+
+static bool can_reach(const struct btree_snapshot *snapshot, uint64_t birth)
+{
+    return snapshot != NULL && birth <= snapshot->version;
+}
+
+static void retire(struct btree_snapshot *newest, struct dead dead)
+{
+    if (can_reach(newest, dead.birth))
+        buf_append(&newest->dead, bytes_of(&dead, sizeof(dead)));
+    else
+        mem_free(dead.allocation);
+}
+
+/* Returns the node, or a copy if a snapshot can reach the node. */
+static struct btree_node *make_writable(struct btree *tree, struct btree_node *node)
+{
+    if (!can_reach(tree->newest, node->birth))
+        return node;
+    struct btree_node *copy = btree_node_copy(node, tree->version);
+    retire(tree->newest, (struct dead){node, node->birth});
+    return copy;
+}
+
+struct btree_snapshot *btree_snapshot_new(struct btree *tree)
+{
+    struct btree_snapshot *snapshot = mem_alloc(sizeof(*snapshot));
+    *snapshot = (struct btree_snapshot){
+        .older = tree->newest, .root = tree->root, .version = tree->version++};
+    tree->newest = snapshot;
+    return snapshot;
+}
+
+void btree_snapshot_release(struct btree_snapshot *snapshot)
+{
+    snapshot->is_released = true;
+}
+
+bool btree_collect_some(struct btree *tree)
+{
+    size_t left = FREED_AT_ONCE;
+    for (struct btree_snapshot **link = &tree->newest; *link != NULL;) {
+        struct btree_snapshot *snapshot = *link;
+        for (struct dead dead; snapshot->is_released && snapshot->dead.size > 0 && left > 0;
+             left--) {
+            snapshot->dead.size -= sizeof(dead);
+            memcpy(&dead, snapshot->dead.data + snapshot->dead.size, sizeof(dead));
+            retire(snapshot->older, dead);
+        }
+        if (!snapshot->is_released || snapshot->dead.size > 0) {
+            link = &snapshot->older;
+            continue;
+        }
+        *link = snapshot->older;
+        buf_free(&snapshot->dead);
+        mem_free(snapshot);
+    }
+    return left == 0;
+}
+
+/* ---- batches ---- */
+
+/* In a batch, the key and the value of the cell follow this struct. */
+struct change_head {
+    uint32_t key_size;
+    uint16_t value_size;
+    bool is_external, is_delete;
+};
+
+struct change {
+    struct btree_cell cell;
+    bool is_delete;
+    const struct btree_route *route;
+};
+
+static void add_change(struct btree_batch *batch, struct btree_cell cell, bool is_delete)
+{
+    struct change_head head = {(uint32_t)cell.key.size, (uint16_t)cell.value.size, cell.is_external,
+                               is_delete};
+    buf_append(&batch->changes, bytes_of(&head, sizeof(head)));
+    buf_append(&batch->changes, cell.key);
+    buf_append(&batch->changes, cell.value);
+}
+
+static bool take_change(struct btree_batch *batch, struct change *change)
+{
+    struct change_head head;
+    if (batch->applied_size == batch->changes.size)
+        return false;
+    const uint8_t *at = batch->changes.data + batch->applied_size;
+    memcpy(&head, at, sizeof(head));
+    at += sizeof(head);
+    change->cell =
+        (struct btree_cell){bytes_of(at, head.key_size),
+                            bytes_of(at + head.key_size, head.value_size), head.is_external};
+    change->is_delete = head.is_delete;
+    batch->applied_size += sizeof(head) + head.key_size + head.value_size;
+    return true;
+}
+
+void btree_batch_put(struct btree_batch *batch, struct bytes key, struct bytes value)
+{
+    if (value.size <= BTREE_INLINE_MAX) {
+        add_change(batch, (struct btree_cell){key, value, false}, false);
+        return;
+    }
+    struct external_reference reference = {.rest_size = value.size - BTREE_HEAD_SIZE};
+    reference.rest = mem_alloc(sizeof(struct external) + reference.rest_size);
+    memcpy(reference.head, value.data, BTREE_HEAD_SIZE);
+    memcpy(reference.rest->bytes, value.data + BTREE_HEAD_SIZE, reference.rest_size);
+    add_change(batch, (struct btree_cell){key, bytes_of(&reference, sizeof(reference)), true},
+               false);
+}
+
+void btree_batch_delete(struct btree_batch *batch, struct bytes key)
+{
+    add_change(batch, (struct btree_cell){.key = key}, true);
+}
+
+void btree_batch_fini(struct btree_batch *batch)
+{
+    for (struct change change; take_change(batch, &change);) {
+        if (change.cell.is_external)
+            mem_free(reference_of(change.cell).rest);
+    }
+    buf_free(&batch->changes);
+    batch->applied_size = 0;
+}
+
+/* ---- changing. Each function returns the new address of its node. ---- */
+
+static struct btree_node *change_leaf(struct btree *tree, struct btree_node *leaf,
+                                      const struct change *change)
+{
+    bool exists;
+    size_t at = btree_node_search(leaf, change->cell.key, &exists);
+    if (exists && btree_node_cell(leaf, at).is_external) {
+        struct external *old = reference_of(btree_node_cell(leaf, at)).rest;
+        retire(tree->newest, (struct dead){old, tree->newest == NULL ? 0 : old->birth});
+    }
+    if (change->is_delete)
+        return exists ? btree_node_remove(leaf, at) : leaf;
+    if (change->cell.is_external)
+        reference_of(change->cell).rest->birth = tree->version;
+    return exists ? btree_node_replace(leaf, at, change->cell)
+                  : btree_node_insert(leaf, at, change->cell);
+}
+
+static bool is_too_large(const struct btree_node *node)
+{
+    return node->count >= 4 && btree_node_size(node) > NODE_SIZE_MAX;
+}
+
+/* Between two leaves, the parent needs only the shortest key that separates them. */
+static struct btree_node *split_child(struct btree *tree, struct btree_node *node, size_t at)
+{
+    tree->are_routes_valid = false;
+    struct btree_node *right, *left = btree_node_split(child_at(node, at), &right);
+    struct buf below = {0}, separator = {0};
+    btree_node_append_key(left, left->count - 1U, &below);
+    btree_node_append_key(right, 0, &separator);
+    size_t common = 0;
+    while (common < below.size && below.data[common] == separator.data[common])
+        common++;
+    if (left->level == 0)
+        separator.size = common + 1;
+    set_child(node, at, left);
+    node = insert_child(node, at + 1, buf_bytes(&separator), right);
+    buf_free(&below);
+    buf_free(&separator);
+    return node;
+}
+
+static struct btree_node *join_with_next_child(struct btree *tree, struct btree_node *node,
+                                               size_t at)
+{
+    tree->are_routes_valid = false;
+    struct btree_node *left = make_writable(tree, child_at(node, at));
+    set_child(node, at, btree_node_join(left, make_writable(tree, child_at(node, at + 1))));
+    return btree_node_remove(node, at + 1);
+}
+
+static struct btree_node *change_subtree(struct btree *tree, struct btree_node *node,
+                                         const struct change *change)
+{
+    node = make_writable(tree, node);
+    if (node->level == 0)
+        return change_leaf(tree, node, change);
+    size_t at = tree->are_routes_valid ? change->route->at[node->level]
+                                       : search_child(node, change->cell.key);
+    struct btree_node *child = child_at(node, at);
+    size_t old_count = child->count;
+    child = change_subtree(tree, child, change);
+    set_child(node, at, child);
+    if (child->count < old_count && (child->count < 2 || btree_node_size(child) < NODE_SIZE_MIN)) {
+        at -= at > 0;
+        node = join_with_next_child(tree, node, at);
+        child = child_at(node, at);
+    }
+    return is_too_large(child) ? split_child(tree, node, at) : node;
+}
+
+static void change_tree(struct btree *tree, const struct change *change)
+{
+    struct btree_node *root = tree->root = change_subtree(tree, tree->root, change);
+    if (is_too_large(root)) {
+        ASSERT(root->level + 1 < BTREE_HEIGHT_MAX);
+        struct btree_node *parent = btree_node_new((uint8_t)(root->level + 1), tree->version);
+        tree->root = split_child(tree, insert_child(parent, 0, bytes_of(NULL, 0), root), 0);
+    } else if (root->level > 0 && root->count == 1) {
+        tree->root = child_at(root, 0);
+        mem_free(root);
+    }
+}
+
+bool btree_apply_some(struct btree *tree, struct btree_batch *batch)
+{
+    struct change changes[BTREE_GROUP_MAX];
+    struct bytes keys[BTREE_GROUP_MAX] = {0};
+    size_t count = 0;
+    for (; count < BTREE_GROUP_MAX && take_change(batch, &changes[count]); count++)
+        keys[count] = changes[count].cell.key;
+    struct btree_route routes[BTREE_GROUP_MAX];
+    btree_prefetch(tree, keys, count, routes);
+    tree->are_routes_valid = true;
+    for (size_t i = 0; i < count; i++) {
+        changes[i].route = &routes[i];
+        change_tree(tree, &changes[i]);
+    }
+    return batch->applied_size < batch->changes.size;
+}
+
+/* ---- cursors ---- */
+
+static void push(struct btree_cursor *cursor, const struct btree_node *node, size_t at)
+{
+    cursor->path[cursor->depth].node = node;
+    cursor->path[cursor->depth++].at = at;
+}
+
+/* Moves the cursor forward until it is at a cell of a leaf, or at the end. */
+static void settle(struct btree_cursor *cursor)
+{
+    while (cursor->depth > 0) {
+        const struct btree_node *node = cursor->path[cursor->depth - 1].node;
+        size_t at = cursor->path[cursor->depth - 1].at;
+        if (at < node->count && node->level == 0)
+            return;
+        if (at < node->count) {
+            prefetch(child_at(node, at), NODE_SIZE_MAX);
+            push(cursor, child_at(node, at), 0);
+        } else if (--cursor->depth > 0) {
+            cursor->path[cursor->depth - 1].at++;
+        }
+    }
+}
+
+void btree_seek(struct btree_cursor *cursor, const struct btree_snapshot *snapshot,
+                struct bytes from)
+{
+    const struct btree_node *node = snapshot->root;
+    bool is_equal;
+    cursor->depth = 0;
+    while (node->level > 0) {
+        size_t at = search_child(node, from);
+        push(cursor, node, at);
+        node = child_at(node, at);
+    }
+    push(cursor, node, btree_node_search(node, from, &is_equal));
+    settle(cursor);
+}
+
+bool btree_read(const struct btree_cursor *cursor, struct buf *key, struct btree_value *value)
+{
+    if (cursor->depth == 0)
+        return false;
+    const struct btree_node *leaf = cursor->path[cursor->depth - 1].node;
+    size_t at = cursor->path[cursor->depth - 1].at;
+    buf_clear(key);
+    btree_node_append_key(leaf, at, key);
+    *value = value_of(btree_node_cell(leaf, at));
+    return true;
+}
+
+void btree_next(struct btree_cursor *cursor)
+{
+    ASSERT(cursor->depth > 0);
+    cursor->path[cursor->depth - 1].at++;
+    settle(cursor);
+}
