@@ -511,6 +511,23 @@ def test_a_full_disk_gets_space_without_a_further_request(is_expiry):
         resumes(client)
 
 
+def test_the_ballast_is_back_before_writes_are_accepted_again():
+    """The disk may be filled again before a slow flush ends. No reserve means no ballast."""
+    with SmallDisk(128 * MIB) as disk, Server(directory=disk.root, start=False, disk_reserve=0,
+                                              wal_segment_size=SEGMENT, flush_age_ms=1) as server:
+        path = start_preloaded(server, "broken_disk.so", "BROKEN_DISK")
+        with server.client() as client:
+            rule(path, "sync /gen- 0")
+            asks(client, ("SET k v", "OK"), ("CONFIG SET disk-reserve 1gb", "OK"))
+            wait_for(lambda: is_refused(client), PATIENCE, "a refusal")
+            assert size_of(server, "ballast") < 4 * MIB
+            ask(client, "CONFIG SET disk-reserve 8mb", "OK")
+            resumes(client)
+            size = size_of(server, "ballast")
+            rule(path, "")
+            assert size > 8 * MIB
+
+
 def test_a_cluster_whose_disks_are_full_to_the_last_byte_frees_space_on_each_node():
     with contextlib.ExitStack() as stack:
         disks = [stack.enter_context(SmallDisk(96 * MIB)) for _ in range(3)]

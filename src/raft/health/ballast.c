@@ -138,6 +138,15 @@ bool ballast_exceeds_last_part(const struct health *health)
 
 /* ---- reserving the ballast again ---- */
 
+static void grow_now(struct health *health, uint64_t size)
+{
+    struct ballast *ballast = &health->ballast;
+    health->free_bytes += ballast->size;
+    ballast->size = ballast_resize(ballast->path, size);
+    ballast->failures = ballast->size == size ? 0 : ballast->failures + 1;
+    health->free_bytes -= ballast->size;
+}
+
 /* A compaction that finds too little space leaves the disk full, and only opening LevelDB deletes
  * its files. Without a ballast, the node could never do that. The event loop reserves the space
  * itself, because the next job of the store worker may be such a compaction. */
@@ -148,8 +157,7 @@ void ballast_restore_last_part(struct health *health, uint64_t spare_bytes)
     if (ballast->is_busy || ballast->size >= size || ballast->failures >= FAILURES_MAX ||
         spare_bytes < 2 * (size - ballast->size))
         return;
-    ballast->size = ballast_resize(ballast->path, size);
-    ballast->failures = ballast->size == size ? 0 : ballast->failures + 1;
+    grow_now(health, size);
 }
 
 /* The store worker runs this job. */
@@ -175,20 +183,33 @@ static uint64_t merge_part_size(const struct health *health, uint64_t merge_size
     return (merge_size < size_max ? merge_size : size_max) / MERGE_STEP * MERGE_STEP;
 }
 
+static bool may_grow(const struct health *health, uint64_t target, uint64_t pending_size)
+{
+    uint64_t reserve = health->limits.disk_reserve, kept_free = reserve + reserve / 8;
+    kept_free = pending_size > kept_free ? pending_size : kept_free;
+    return health->ballast.size < target && health->ballast.failures < FAILURES_MAX &&
+           health->free_bytes >= kept_free + MERGE_STEP + target - health->ballast.size;
+}
+
+void ballast_restore(struct health *health, uint64_t merge_size, uint64_t pending_size)
+{
+    struct ballast *ballast = &health->ballast;
+    uint64_t least = ballast_target_now(health), all = least + merge_part_size(health, merge_size);
+    uint64_t target = may_grow(health, all, pending_size) ? all : least;
+    if (!ballast->is_busy && may_grow(health, target, pending_size))
+        grow_now(health, target);
+}
+
 void ballast_follow_target(struct health *health, uint64_t merge_size, uint64_t pending_size)
 {
     struct ballast *ballast = &health->ballast;
-    uint64_t target = ballast_target_now(health), reserve = health->limits.disk_reserve;
-    uint64_t kept_free = reserve + reserve / 8;
-    kept_free = pending_size > kept_free ? pending_size : kept_free;
+    uint64_t target = ballast_target_now(health);
     if (ballast->size >= target)
         target += merge_part_size(health, merge_size);
     if (ballast->size <= target)
         ballast->needed_us = health->boot_us;
-    bool is_due = ballast->size < target
-                      ? ballast->failures < FAILURES_MAX &&
-                            health->free_bytes >= kept_free + MERGE_STEP + target - ballast->size
-                      : health->boot_us - ballast->needed_us >= SHRINK_DELAY_US;
+    bool is_due = ballast->size < target ? may_grow(health, target, pending_size)
+                                         : health->boot_us - ballast->needed_us >= SHRINK_DELAY_US;
     if (ballast->is_busy || !is_due)
         return;
     ballast->wanted = target;

@@ -208,6 +208,8 @@ static void update_refusal(struct health *health, bool log_is_full, const struct
         .is_refusing = health->refusal[0] != 0,
     };
     const char *problem = space_find_problem(&state);
+    if (problem == NULL && state.is_refusing)
+        ballast_restore(health, stores->merge_size, state.pending_size);
     if (problem != NULL)
         refuse_writes(health, problem);
     else
