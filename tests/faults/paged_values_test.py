@@ -138,6 +138,17 @@ def test_values_are_converted_for_a_smaller_maxmemory_despite_a_crash():
             check_memory(smaller)
 
 
+def test_values_stay_readable_while_they_are_converted_for_a_lowered_maxmemory():
+    with Server(maxmemory=8 << 30, appendfsync="no") as server, server.client() as client:
+        fill(server)
+        same(client("CONFIG", "SET", "maxmemory", MEMORY), b"OK")
+        for request, expected in [pair for key in KEYS for pair in reads(7)[key]]:
+            same(client(*request), expected)
+        wait_for(lambda: count(server, "page_index_builds") == len(KEYS), PATIENCE, "the indexes")
+        check_reads(server)
+        check_memory(server)
+
+
 @pytest.mark.first
 def test_replicas_new_members_and_new_leaders_read_pages():
     keys = ["list", "zset"]

@@ -154,6 +154,13 @@ static bool may_page_out_object(const struct object *object)
             paged_page_count(cache_paged_of(object)) <= PAGE_OUT_PAGES_MAX);
 }
 
+static bool must_convert_first(const struct object_cache *cache, const struct object *object)
+{
+    return cache->pages->keeps_unconverted && object->state == OBJECT_LOADED &&
+           !object_is_paged(object) && cache_should_convert_object(cache, object) &&
+           cache_needs_index_first(cache, object->type, object_value_size(object));
+}
+
 /* Chooses a keyspace with a number below `end` at random, weighted by its number of objects in
  * memory. Returns NULL if there are none. */
 static struct keyspace *choose_random_keyspace(const struct object_cache *cache, int end,
@@ -241,6 +248,7 @@ struct victim_list {
     uint32_t count, max;
     uint32_t compared;
     bool is_for_eviction; /* false: the objects will leave memory, but their keys remain */
+    struct cache_victim unconverted; /* one of the objects for which must_convert_first holds */
 };
 
 /* Adds an object to the list if it is one of the best victims so far, and not in the list yet. */
@@ -271,6 +279,10 @@ static void offer_random_objects(const struct object_cache *cache, struct prng *
         if (!is_allowed)
             continue;
         struct cache_victim victim = {.object = objects[i], .keyspace = keyspace};
+        if (!list->is_for_eviction && must_convert_first(cache, objects[i])) {
+            list->unconverted = victim;
+            continue;
+        }
         victim.score = list->is_for_eviction ? eviction_score(cache, objects[i], prng_next(prng))
                                              : removal_score(cache, objects[i]);
         offer_victim(list, &victim);
@@ -324,6 +336,8 @@ static void page_out_sample(struct object_cache *cache, struct keyspace *only, s
         if (keyspace != NULL && keyspace->table.count > 0)
             offer_random_objects(cache, prng, keyspace, &list);
     }
+    if (list.unconverted.object != NULL)
+        cache_offer_for_conversion(cache, list.unconverted.keyspace, list.unconverted.object);
     for (uint32_t i = 0; i < list.count && dropped->bytes < bytes; i++) {
         struct keyspace *keyspace = victims[i].keyspace;
         uint64_t before = keyspace->memory;

@@ -43,6 +43,8 @@ struct cache_pages {
     struct candidates candidates;
     /* Object id of the value that is being converted. 0: none, or its elements have changed. */
     uint64_t frozen_id;
+    /* Values that need an index first are not paged out, but become candidates. */
+    bool keeps_unconverted;
 };
 
 /* Returns the pages of a paged value or string, or NULL for any other object. */

@@ -56,6 +56,9 @@ struct background {
     struct eviction_progress eviction_progress;
     struct big_key_search *big_keys; /* NULL: nobody requests them */
     uint64_t reserved_memory;        /* see budget_reserve */
+    uint64_t last_memory_max;        /* maxmemory in the last turn */
+    uint64_t
+        lowered_from; /* memory of the objects when maxmemory fell below it; 0: they fit again */
     bool expires_actively;
     struct cache_mirror mirror;       /* see budget_get_mirror */
     uint64_t mirror_us;               /* the turn for which mirror.room was measured */

@@ -104,6 +104,7 @@ static void page_out_whole_objects(struct exec_shard *es, uint64_t bytes)
     struct exec *exec = es->exec;
     const struct kept_value *kept = &exec->background->kept;
     struct keyspace *pinned_in = pin_kept_value(es, kept);
+    es->cache->pages->keeps_unconverted = exec->background->lowered_from != 0;
     exec->counters.paged_out +=
         cache_page_out_objects(es->cache, bytes, PAGE_OUT_TRIES_MAX, prng_next(&exec->prng));
     if (pinned_in != NULL)
@@ -180,12 +181,32 @@ static uint64_t page_out_followed_objects(struct exec *exec, uint64_t memory, ui
     return evict_remaining_memory(exec);
 }
 
+/* A large value without a page index cannot be read once it has left memory. So after maxmemory was
+ * lowered, it stays until it is converted, unless the memory even grows. Returns true if maxmemory
+ * is so new that the shards may not have its paging policy yet. */
+static bool watch_lowered_limit(struct exec *exec, uint64_t memory)
+{
+    struct background *background = exec->background;
+    bool is_new = exec->limits.memory_max < background->last_memory_max;
+    background->last_memory_max = exec->limits.memory_max;
+    if (is_new)
+        background->lowered_from = memory;
+    if (memory <= object_memory_max(exec) ||
+        memory > background->lowered_from + loader_excess_max(exec))
+        background->lowered_from = 0;
+    return is_new && background->lowered_from != 0;
+}
+
 /* Reduces the memory of all objects to the limit. Each shard pages out a part in proportion to its
  * memory. */
 static void page_out_objects(struct exec *exec)
 {
     uint64_t memory_max = object_memory_max(exec);
     uint64_t memory = evict_remaining_memory(exec);
+    if (watch_lowered_limit(exec, memory)) {
+        schedule_turn_now(exec);
+        return;
+    }
     if (exec->limits.evicts_from_memory) {
         memory = page_out_followed_objects(exec, memory, memory_max);
         memory_max += memory_max / PAGE_OUT_SLACK_SHARE;

@@ -250,13 +250,14 @@ static bool finish_index(struct conversion *conversion, struct found_value at)
 
 /* ---- choosing the next step ---- */
 
+/* The last quarter of the backlog remains for the writes of clients. */
 static bool must_wait(const struct conversion *conversion)
 {
     const struct exec_shard *es = conversion->rows.es;
     return !leader_may_change_shard(es) || conversion->rows.is_running ||
            (conversion->stage != CONVERSION_READING &&
             shard_applied_index(es->shard) < conversion->awaited_index) ||
-           shard_backlog_bytes(es->shard) >= es->exec->limits.backlog_max;
+           shard_backlog_bytes(es->shard) >= es->exec->limits.backlog_max / 4 * 3;
 }
 
 static bool continue_with_value(struct conversion *conversion, struct found_value at)

@@ -68,6 +68,8 @@ struct shard {
     struct members first_members; /* the members at the start, or when the rows were lost */
     uint64_t tail_max;            /* see struct shard_options */
     uint64_t apply_backlog_max;
+    uint64_t
+        lowered_at; /* the applied index when this limit was lowered; see shard_backlog_start */
     struct worker *helper; /* prepares large entries; NULL: the event loop does all the work */
     /* While a snapshot is sent to a member, the entries after this index stay in memory for it. 0:
      * no snapshot is being sent. */
@@ -148,3 +150,6 @@ void shard_reload_members(struct shard *shard);
 /* Converts a member list into a configuration for the Raft core of this node. */
 struct raft_membership shard_membership_of(const struct shard *shard, const struct members *members,
                                            uint64_t index);
+
+/* Returns the index above which entries count for the limit of the backlog. */
+uint64_t shard_backlog_start(const struct shard *shard);

@@ -88,7 +88,7 @@ static bool is_log_full_above(const struct shard *shard, uint64_t index)
 
 bool shard_log_is_full(const struct shard *shard)
 {
-    return is_log_full_above(shard, shard->compaction.logged_flushed.index);
+    return is_log_full_above(shard, shard_backlog_start(shard));
 }
 
 /* True if the log is full of uncommitted entries of earlier leaders. They are committed only

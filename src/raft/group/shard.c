@@ -272,6 +272,9 @@ static void keep_newest_time(struct shard *shard, const struct entry *entry)
 
 void shard_set_apply_backlog_max(struct shard *shard, uint64_t size)
 {
+    if (size < shard->apply_backlog_max &&
+        shard->lowered_at <= shard->compaction.logged_flushed.index)
+        shard->lowered_at = shard_applied_index(shard);
     shard->apply_backlog_max = size;
 }
 
@@ -437,7 +440,21 @@ const struct entry *shard_find_entry(const struct shard *shard, uint64_t index)
     return exists ? entry_log_at(&shard->log, index) : NULL;
 }
 
+/* Entries that a higher limit has admitted may need seconds for their flush. A snapshot may
+ * shorten the log. */
+uint64_t shard_backlog_start(const struct shard *shard)
+{
+    uint64_t flushed = shard->compaction.logged_flushed.index;
+    return shard->lowered_at > flushed && shard->lowered_at <= shard->log.last ? shard->lowered_at
+                                                                               : flushed;
+}
+
 uint64_t shard_backlog_bytes(const struct shard *shard)
+{
+    return shard_log_bytes_above(shard, shard_backlog_start(shard));
+}
+
+uint64_t shard_unflushed_bytes(const struct shard *shard)
 {
     return shard_log_bytes_above(shard, shard->compaction.logged_flushed.index);
 }

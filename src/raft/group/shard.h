@@ -99,7 +99,8 @@ void shard_close(struct shard *shard);
 void shard_set_helper(struct shard *shard, struct worker *worker, size_t rows_max);
 
 /* Changes the limit of struct shard_options. It must be higher than the limit at which a flush is
- * due, because only a flush ends the pause of a follower. */
+ * due, because only a flush ends the pause of a follower. The entries that are already applied do
+ * not count for a lower limit in shard_backlog_bytes. */
 void shard_set_apply_backlog_max(struct shard *shard, uint64_t size);
 
 uint32_t shard_id(const struct shard *shard);
@@ -303,7 +304,8 @@ uint64_t shard_flushed_index(const struct shard *shard); /* LevelDB has the rows
  * in memory and the WAL need space for these entries, so new writes wait when there are too many
  * (L6). */
 uint64_t shard_backlog_bytes(const struct shard *shard);
-bool shard_backlog_is_full(const struct shard *shard); /* it has reached apply_backlog_max */
+uint64_t shard_unflushed_bytes(const struct shard *shard); /* with those of a higher limit */
+bool shard_backlog_is_full(const struct shard *shard);     /* it has reached apply_backlog_max */
 /* True if the backlog has reached twice this limit. A follower then refuses further entries, so its
  * applied ones must be flushed at once, however few they are. */
 bool shard_log_is_full(const struct shard *shard);

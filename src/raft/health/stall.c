@@ -56,7 +56,7 @@ static void watch_store_worker(struct health *health)
         const struct shard *shard = replicas_get(health->subjects.replicas, id);
         is_busy |= shard_store_is_busy(shard);
         is_awaited |= shard_backlog_is_full(shard);
-        backlog += shard_backlog_bytes(shard);
+        backlog += shard_unflushed_bytes(shard);
     }
     (void)update(&health->store_stall, health->now_us,
                  is_busy && is_awaited && health->limits.wait_max_us != 0,

@@ -522,6 +522,27 @@ static void values_are_converted_in_the_background_when_the_limit_has_fallen(voi
     fixture_free(f);
 }
 
+static void a_value_stays_in_a_lowered_memory_until_it_has_its_index(void **state)
+{
+    (void)state;
+    struct fixture *f = new_fixture(0);
+    fill(f, "HSET h");
+    call(f, &f->a, "HSET h 7 edited");
+    call(f, &f->a, "SET small 1");
+    f->box.holds_readers = true;
+    f->box.limits.memory_max = 1;
+    set_paged_size(f, PAGED_SIZE);
+    box_turns(&f->box, SETTLE_TURNS);
+    assert_int_equal(cache_count_keys(es_of(f)->cache).in_memory, 1);
+    assert_string_equal(call(f, &f->a, "HGET h 7"), "$6\r\nedited\r\n");
+    assert_int_equal(counters_get(f->box.exec).index_builds, 0);
+    f->box.holds_readers = false;
+    box_turns(&f->box, SETTLE_TURNS);
+    assert_int_equal(counters_get(f->box.exec).index_builds, 1);
+    assert_int_equal(cache_count_keys(es_of(f)->cache).in_memory, 0);
+    fixture_free(f);
+}
+
 static void a_large_value_gets_its_index_instead_of_being_loaded(void **state)
 {
     (void)state;
@@ -569,6 +590,7 @@ int main(void)
         cmocka_unit_test(the_wait_for_a_conversion_has_a_limit),
         cmocka_unit_test(an_interrupted_conversion_leaves_no_rows),
         cmocka_unit_test(values_are_converted_in_the_background_when_the_limit_has_fallen),
+        cmocka_unit_test(a_value_stays_in_a_lowered_memory_until_it_has_its_index),
         cmocka_unit_test(a_large_value_gets_its_index_instead_of_being_loaded),
         cmocka_unit_test(a_value_that_fits_again_loses_its_index),
     };

@@ -299,6 +299,24 @@ static void the_log_is_compacted_only_up_to_the_logged_flushed_index(void **stat
     fini(&box);
 }
 
+static void a_lower_limit_of_the_backlog_applies_only_to_later_entries(void **state)
+{
+    (void)state;
+    struct box box;
+    init(&box);
+    serve(&box);
+    shard_set_apply_backlog_max(box.shard, 1 << 20);
+    (void)propose(&box);
+    turns(&box, 3);
+    shard_set_apply_backlog_max(box.shard, 2);
+    assert_false(shard_backlog_is_full(box.shard) || shard_log_is_full(box.shard));
+    (void)propose(&box);
+    turns(&box, 3);
+    shard_set_apply_backlog_max(box.shard, 1); /* Only a flush permits another exception. */
+    assert_true(shard_backlog_is_full(box.shard));
+    fini(&box);
+}
+
 /* Freeing hundreds of megabytes at once would stop the event loop. */
 static void one_turn_frees_only_some_megabytes_of_the_log(void **state)
 {
@@ -581,6 +599,7 @@ int main(void)
         cmocka_unit_test(time_ahead_of_the_wall_clock_advances_at_nine_tenths_at_any_call_rate),
         cmocka_unit_test(the_times_of_entries_increase_strictly_and_follow_the_causal_time),
         cmocka_unit_test(the_log_is_compacted_only_up_to_the_logged_flushed_index),
+        cmocka_unit_test(a_lower_limit_of_the_backlog_applies_only_to_later_entries),
         cmocka_unit_test(one_turn_frees_only_some_megabytes_of_the_log),
         cmocka_unit_test(a_restart_replays_what_was_not_flushed_and_nothing_else),
         cmocka_unit_test(power_loss_at_any_step_loses_nothing_that_was_applied),
