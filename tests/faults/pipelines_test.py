@@ -103,6 +103,14 @@ def test_consecutive_writes_are_one_request():
         same(client("WAIT", 2, 0), 2)
 
 
+def test_a_batch_may_have_many_arguments():
+    nodes("all")
+    before = requests_sent(1)
+    with Client(cluster().port(1)) as client:
+        same(client.pipeline(*[("SADD", name, *range(8)) for name in keys("many", 128)]), [8] * 128)
+    same(requests_sent(1), before + 1)
+
+
 @pytest.mark.parametrize("rule", ["+set", "-exec", "-hset"])
 def test_batched_writes_reply_like_single_ones(rule):
     nodes("all")
