@@ -59,6 +59,7 @@ struct background {
     uint64_t last_memory_max;        /* maxmemory in the last turn */
     uint64_t
         lowered_from; /* memory of the objects when maxmemory fell below it; 0: they fit again */
+    uint64_t lowered_us;
     bool expires_actively;
     struct cache_mirror mirror;       /* see budget_get_mirror */
     uint64_t mirror_us;               /* the turn for which mirror.room was measured */

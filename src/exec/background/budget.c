@@ -182,16 +182,19 @@ static uint64_t page_out_followed_objects(struct exec *exec, uint64_t memory, ui
 }
 
 /* A large value without a page index cannot be read once it has left memory. So after maxmemory was
- * lowered, it stays until it is converted, unless the memory even grows. Returns true if maxmemory
- * is so new that the shards may not have its paging policy yet. */
+ * lowered, it stays until it is converted, unless this takes too long or the memory even grows.
+ * Returns true if maxmemory is so new that the shards may not have its paging policy yet. */
 static bool watch_lowered_limit(struct exec *exec, uint64_t memory)
 {
     struct background *background = exec->background;
     bool is_new = exec->limits.memory_max < background->last_memory_max;
     background->last_memory_max = exec->limits.memory_max;
-    if (is_new)
+    if (is_new) {
         background->lowered_from = memory;
-    if (memory <= object_memory_max(exec) ||
+        background->lowered_us = exec->now.boot_us;
+    }
+    if (exec->now.boot_us - background->lowered_us >= CONVERSION_WAIT_US ||
+        memory <= object_memory_max(exec) ||
         memory > background->lowered_from + loader_excess_max(exec))
         background->lowered_from = 0;
     return is_new && background->lowered_from != 0;

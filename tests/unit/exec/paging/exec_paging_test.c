@@ -522,9 +522,8 @@ static void values_are_converted_in_the_background_when_the_limit_has_fallen(voi
     fixture_free(f);
 }
 
-static void a_value_stays_in_a_lowered_memory_until_it_has_its_index(void **state)
+static struct fixture *new_fixture_with_lowered_memory(void)
 {
-    (void)state;
     struct fixture *f = new_fixture(0);
     fill(f, "HSET h");
     call(f, &f->a, "HSET h 7 edited");
@@ -534,6 +533,24 @@ static void a_value_stays_in_a_lowered_memory_until_it_has_its_index(void **stat
     set_paged_size(f, PAGED_SIZE);
     box_turns(&f->box, SETTLE_TURNS);
     assert_int_equal(cache_count_keys(es_of(f)->cache).in_memory, 1);
+    return f;
+}
+
+static void a_lowered_memory_does_not_wait_for_conversions_for_ever(void **state)
+{
+    (void)state;
+    struct fixture *f = new_fixture_with_lowered_memory();
+    f->box.now.boot_us += CONVERSION_WAIT_US;
+    box_turns(&f->box, 3);
+    assert_int_equal(cache_count_keys(es_of(f)->cache).in_memory, 0);
+    f->box.holds_readers = false;
+    fixture_free(f);
+}
+
+static void a_value_stays_in_a_lowered_memory_until_it_has_its_index(void **state)
+{
+    (void)state;
+    struct fixture *f = new_fixture_with_lowered_memory();
     assert_string_equal(call(f, &f->a, "HGET h 7"), "$6\r\nedited\r\n");
     assert_int_equal(counters_get(f->box.exec).index_builds, 0);
     f->box.holds_readers = false;
@@ -591,6 +608,7 @@ int main(void)
         cmocka_unit_test(an_interrupted_conversion_leaves_no_rows),
         cmocka_unit_test(values_are_converted_in_the_background_when_the_limit_has_fallen),
         cmocka_unit_test(a_value_stays_in_a_lowered_memory_until_it_has_its_index),
+        cmocka_unit_test(a_lowered_memory_does_not_wait_for_conversions_for_ever),
         cmocka_unit_test(a_large_value_gets_its_index_instead_of_being_loaded),
         cmocka_unit_test(a_value_that_fits_again_loses_its_index),
     };
