@@ -72,6 +72,15 @@ def test_without_a_policy_writes_are_refused_at_maxmemory():
         wait_for(lambda: client("SET", "{k}more", 1) == b"OK")
 
 
+@pytest.mark.single_node("The memory-only mode")
+def test_both_rows_of_each_member_of_a_paged_sorted_set_count_for_maxmemory():
+    with Server(memory_only="yes", maxmemory="4mb") as server, server.client() as client:
+        for at in range(0, 12_000, 100):
+            client("ZADD", "z", *[word for i in range(at, at + 100) for word in (i, f"{i:0200}")])
+        same(server.info()["page_index_builds"], "1")
+        assert 3 << 20 < 2 * 200 * client("ZCARD", "z") < 4 << 20
+
+
 @pytest.mark.modes(follower=None, shards=None)
 @pytest.mark.parametrize("kind", ["memory", "durable", "disk"])
 def test_a_server_starts_with_the_file_of_each_kind_of_cache(kind):

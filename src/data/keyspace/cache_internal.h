@@ -258,8 +258,8 @@ struct value *cache_decode_paged_value(const struct object_cache *cache, const s
 /* Appends the rows of a changed paged value that its edits have not appended. */
 void cache_append_page_rows(struct object_cache *cache, struct value *value, struct buf *rows);
 
-/* Returns about how much memory all elements would need, whichever pages are in memory. */
-uint64_t cache_paged_value_size(const struct value *value);
+/* Returns about how much memory all elements would need, whichever pages are in memory.  */
+uint64_t cache_paged_value_size(const struct value *value, bool counts_all_orders);
 
 /* Ranks the key among the cold ones: when it leaves memory, or when it changes if only changes
  * count as uses. */

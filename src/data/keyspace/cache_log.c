@@ -146,7 +146,7 @@ void cache_append_key_row(const struct cache_slot *slot, struct buf *rows)
 static uint64_t measure_value(const struct object_cache *cache, const struct value *value)
 {
     if (value_is_paged(value))
-        return cache_paged_value_size(value);
+        return cache_paged_value_size(value, cache->has_rows_in_memory);
     bool counts_rows =
         cache->has_rows_in_memory && (value->object_id != 0 || !type_fits_key_row(value));
     return value_memory(value) + (counts_rows ? value->count * (uint64_t)CACHE_ROW_MEMORY : 0);

@@ -130,10 +130,14 @@ void cache_append_page_rows(struct object_cache *cache, struct value *value, str
                     cache->open_index, rows);
 }
 
-uint64_t cache_paged_value_size(const struct value *value)
+uint64_t cache_paged_value_size(const struct value *value, bool counts_all_orders)
 {
     const struct paged *paged = paged_of_value(value);
-    return paged_size(paged, PAGED_ELEMENTS) + paged_count(paged, PAGED_ELEMENTS) * ROW_OVERHEAD;
+    int order_count = counts_all_orders ? type_of(value->type)->paged->order_count : 1;
+    uint64_t size = 0;
+    for (int order = PAGED_ELEMENTS; order < order_count; order++)
+        size += paged_size(paged, order) + paged_count(paged, order) * ROW_OVERHEAD;
+    return size;
 }
 
 /* ---- pages ---- */
