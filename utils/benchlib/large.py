@@ -27,6 +27,7 @@ SMALL = 100  # elements of a small value
 RESTARTS = 3 if QUICK else 7  # for each command
 SAMPLES = 200 if QUICK else 1000
 PUSHES = COUNT // 50
+LOWERED = 1_000_000  # elements of a value for which maxmemory is lowered
 REPLICATED = COUNT // 20  # elements of each value in the cluster, whose nodes share the machine
 
 FILL = """
@@ -193,27 +194,34 @@ def cluster_rows():
 
 
 def after_lowering(kind, text):
-    """Returns the ms of the command, and the longest wait of a client that writes another key."""
-    count = COUNT // 10
+    """Returns the ms of the first command, of the slowest, and of the slowest for another key."""
+    count = LOWERED
     with server("quoin") as one, one.client() as client:
         fill(one, kind, "large", count)
         writer = Writer(one.port)
         wait_for(lambda: writer.done_at, what="a write")
         client("CONFIG", "SET", "maxmemory", count * ELEMENT // 4)
-        took_us = timed_us(client, text, "large", count)
+        times_us = []
+
+        def is_converted():
+            times_us.append(timed_us(client, text, "large", count))
+            return kind == "string" or one.info()["page_index_builds"] == "1"
+        wait_for(is_converted, 120, "the conversion")
         done = len(writer.done_at)
         wait_for(lambda: len(writer.done_at) > done, what="a later write")
         writer.is_to_stop = True
         writer.join()
-    return took_us / 1000, 1000 * max(b - a for a, b in zip(writer.done_at, writer.done_at[1:]))
+    other_s = max(b - a for a, b in zip(writer.done_at, writer.done_at[1:]))
+    return times_us[0] / 1000, max(times_us) / 1000, other_s * 1000
 
 
 def lowered_rows():
-    say(f"\nA value of {COUNT // 10:,} elements is in memory, until maxmemory is lowered to a "
-        "quarter of its bytes.\n")
-    say_headings("first command", "ms", "longest wait of another client, ms")
+    say(f"\nA value of {LOWERED:,} elements is in memory, until maxmemory is lowered to a "
+        "quarter of its bytes. The command is repeated until the value is converted.\n")
+    say_headings("command", "first ms", "slowest ms", "slowest write of another key, ms")
     for kind, texts in COMMANDS.items():
-        say_row(texts[0].split()[0], *(f"{ms:,.0f}" for ms in after_lowering(kind, texts[0])))
+        for text in texts[0], texts[3 if kind == "sorted set" else 1]:  # a read and a write
+            say_row(text.split()[0], *(f"{ms:,.0f}" for ms in after_lowering(kind, text)))
 
 
 def large():

@@ -99,9 +99,10 @@ static void store_request(struct input *input, const uint8_t *base)
  * memory of the parser, and the next request would overwrite them. */
 static bool can_parse_more(const struct input *input)
 {
-        bool has_batches = input->rules.has_batches && input->rules.is_trusted;
+    bool has_batches = input->rules.has_batches && input->rules.is_trusted;
     return input->count < (has_batches ? PIPELINE_BATCH_MAX : INPUT_AHEAD_MAX) &&
-       input->arg_count < (has_batches ? INPUT_BATCH_ARGS : INPUT_AHEAD_ARGS) && !input->parser.is_inline;
+           input->arg_count < (has_batches ? INPUT_BATCH_ARGS : INPUT_AHEAD_ARGS) &&
+           !input->parser.is_inline;
 }
 
 static void remove_bytes(struct input *input, size_t size)

@@ -21,7 +21,7 @@ enum {
     INPUT_AHEAD_MAX = 16, /* maximum number of requests that are parsed at once */
     /* No further request is parsed ahead when the parsed ones have this many arguments. */
     INPUT_AHEAD_ARGS = 256,
- INPUT_BATCH_ARGS = 4096, /* the same with input_rules.has_batches */
+    INPUT_BATCH_ARGS = 4096,              /* the same with input_rules.has_batches */
     INPUT_UNTRUSTED_READ_MAX = 16 * 1024, /* one record of TLS */
 };
 
