@@ -229,7 +229,8 @@ class Stage:
         if not all(before):
             return None
         with contextlib.suppress(*CLOSED), self.visit(number) as wire:
-            data = read_digests(wire)
+            # Such a transaction locks all shards, which is slow under a sanitizer.
+            data = read_digests(wire, 50 if self.has_transactions else 1)
             return data is not None and terms() == before and [data]
 
     def report(self):
@@ -272,7 +273,7 @@ def has_unfinished_transactions(info):
     return any(parse_info(info)[f"txn_{name}"] != "0" for name in ("parts", "decisions", "locks"))
 
 
-def read_digests(wire):
+def read_digests(wire, at_once):
     """(database, key): digest, or None after an error."""
     data = queues.read_state(wire)
     if data is None:
@@ -281,13 +282,14 @@ def read_digests(wire):
         selected, keys = wire.exchange([["SELECT", database], ["KEYS", "*"]])
         if isinstance(selected, Error) or isinstance(keys, Error):
             return None
-        # HEXISTS deletes expired fields. It also makes the transaction hold the shard of the key,
-        # which the digest of a paged value needs.
-        replies = wire.exchange([request for key in keys for request in (
-            ["MULTI"], ["HEXISTS", key, ""], ["DEBUG", "DIGEST-VALUE", key], ["EXEC"])])[3::4]
-        if any(isinstance(reply, Error) or isinstance(reply[1], Error) for reply in replies):
-            return None
-        digests = [reply[1][0] for reply in replies]
-        data.update({(database, key): digest for key, digest in zip(keys, digests)
-                     if digest.strip(b"0")})
+        for at in range(0, len(keys), at_once):
+            part = keys[at:at + at_once]
+            # HEXISTS deletes expired fields. It also makes the transaction hold the shard of the
+            # key, which the digest of a paged value needs.
+            reply = wire.exchange([["MULTI"], *(["HEXISTS", key, ""] for key in part),
+                                   ["DEBUG", "DIGEST-VALUE", *part], ["EXEC"]])[-1]
+            if isinstance(reply, Error) or isinstance(reply[-1], Error):
+                return None
+            digests = zip(part, reply[-1], strict=True)
+            data.update({(database, key): digest for key, digest in digests if digest.strip(b"0")})
     return data
