@@ -372,7 +372,7 @@ static void connect_health_to_components(struct node *node)
     struct health_subjects subjects = {
         .replicas = &node->replicas,
         .wal = node->wal,
-        .store_worker = node->workers.store,
+        .helper = node->workers.readers,
         .peers = node->peers,
     };
     health_begin_watching(node->health, &subjects);

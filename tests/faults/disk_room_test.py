@@ -528,6 +528,30 @@ def test_the_ballast_is_back_before_writes_are_accepted_again():
             assert size > 8 * MIB
 
 
+def test_the_ballast_grows_with_the_rows_that_wait_for_a_slow_flush():
+    """If another program fills the disk now, no delete can free space before they are merged."""
+    with SmallDisk(128 * MIB) as disk, Server(directory=disk.root, start=False, disk_reserve="8mb",
+                                              wal_segment_size=SEGMENT) as server:
+        path = start_preloaded(server, "broken_disk.so", "BROKEN_DISK")
+        with server.client() as client:
+            size = size_of(server, "ballast")
+            rule(path, "sync /gen- 0")
+            ask(client, ("SET", "k", noise(0, 3 * MIB)), "OK")
+            wait_for(lambda: size_of(server, "ballast") > size + 3 * MIB, what="a larger ballast")
+            rule(path, "")
+
+
+def test_a_program_that_fills_the_disk_has_time_to_fail_before_the_ballast_is_released():
+    with server_with_small_reserve() as (disk, server), server.client() as client:
+        ask(client, "SET k v", "OK")
+        begin = time.monotonic()
+        wait_for_refusal(server, lambda: disk.take(leave=0))
+        client.send("DEL", "k")
+        wait_for(lambda: size_of(server, "ballast") < 8 * MIB, PATIENCE, "the release")
+        assert time.monotonic() - begin > 0.9
+        same(client.read(), 1)
+
+
 def test_a_cluster_whose_disks_are_full_to_the_last_byte_frees_space_on_each_node():
     with contextlib.ExitStack() as stack:
         disks = [stack.enter_context(SmallDisk(96 * MIB)) for _ in range(3)]

@@ -7,7 +7,7 @@
  *
  * A delete frees nothing before LevelDB has merged its levels 0 and 1, whose size has no fixed
  * limit. So while another program could soon fill the disk, the ballast also has a merge part,
- * which follows the size of this compaction. */
+ * which follows the size of this compaction, and of the flushes that precede any delete. */
 #include "base/os/ballast.h"
 #include "raft/health/internal.h"
 
@@ -23,7 +23,7 @@ enum {
     /* After this many failures in a row the node works without a ballast, because some file systems
      * cannot reserve space (EOPNOTSUPP). */
     FAILURES_MAX = 10,
-    MERGE_DISK_SHARE = 6,      /* the merge part takes at most this part of the disk */
+    MERGE_DISK_SHARE = 4,      /* the merge part takes at most this part of the disk */
     MERGE_STEP = 2 << 20,      /* and changes in steps of this size */
     SHRINK_DELAY_US = 5000000, /* Under load, the next flushes need the space again. */
 };
@@ -160,7 +160,6 @@ void ballast_restore_last_part(struct health *health, uint64_t spare_bytes)
     grow_now(health, size);
 }
 
-/* The store worker runs this job. */
 static void run_resize_job(struct job *job)
 {
     struct ballast *ballast = CONTAINER_OF(job, struct ballast, job);
@@ -215,5 +214,5 @@ void ballast_follow_target(struct health *health, uint64_t merge_size, uint64_t 
     ballast->wanted = target;
     ballast->needed_us = health->boot_us;
     ballast->job = (struct job){.run = run_resize_job, .done = end_resize_job};
-    ballast->is_busy = worker_submit(health->subjects.store_worker, &ballast->job);
+    ballast->is_busy = worker_submit(health->subjects.helper, &ballast->job);
 }

@@ -53,8 +53,8 @@ bool health_found_full_disk(const struct health *health); /* true if health_new 
 struct health_subjects {
     const struct replicas *replicas;
     struct wal *wal;
-    struct worker *store_worker;
-    struct peers *peers; /* NULL: this node has no links */
+    struct worker *helper; /* resizes the ballast; it must not wait for flushes */
+    struct peers *peers;   /* NULL: this node has no links */
 };
 
 /* Begins to watch these objects and reserves the ballast file. Blocks. Call this once, after

@@ -190,12 +190,12 @@ bool ballast_exceeds_last_part(const struct health *health);
 void ballast_restore_last_part(struct health *health, uint64_t spare_bytes);
 
 /* Lets the file grow to its target as soon as the disk has enough space for it and for writes, or
- * shrink to it. `merge_size` is the space that the largest compaction needs, and `pending_size` is
- * that of space_state. */
+ * shrink to it. `merge_size` is the space that the next flushes and the largest compaction need,
+ * and `pending_size` is that of space_state. */
 void ballast_follow_target(struct health *health, uint64_t merge_size, uint64_t pending_size);
 
-/* The same at the end of a refusal, on the event loop. A job would wait behind the flushes that
- * have piled up, while the program that has filled the disk may do so again. */
+/* The same at the end of a refusal, on the event loop. The program that has filled the disk may do
+ * so again at once. */
 void ballast_restore(struct health *health, uint64_t merge_size, uint64_t pending_size);
 uint64_t ballast_size_without_merge_part(const struct health *health);
 

@@ -11,6 +11,7 @@
 
 enum {
     CHECK_PERIOD_US = 100000,
+    FIRST_PART_DELAY_US = 1000000,
     LAST_PART_DELAY_US = 1000000,
     LAST_PART_DOUBLINGS_MAX = 10, /* of this delay */
     RECENT_DELETES_US = 60000000, /* Older deletes have returned their space. */
@@ -208,8 +209,9 @@ static void update_refusal(struct health *health, bool log_is_full, const struct
         .is_refusing = health->refusal[0] != 0,
     };
     const char *problem = space_find_problem(&state);
+    uint64_t merge_size = stores->needed_sum + stores->merge_size;
     if (problem == NULL && state.is_refusing)
-        ballast_restore(health, stores->merge_size, state.pending_size);
+        ballast_restore(health, merge_size, state.pending_size);
     if (problem != NULL)
         refuse_writes(health, problem);
     else
@@ -223,7 +225,7 @@ static void update_refusal(struct health *health, bool log_is_full, const struct
     health->space_level = level;
     ASSERT((problem != NULL) == (health_refusal_text(health) != NULL));
     if (!is_full) /* With a quota, the file system reports free space although it is full. */
-        ballast_follow_target(health, stores->merge_size, state.pending_size);
+        ballast_follow_target(health, merge_size, state.pending_size);
 }
 
 /* Returns whether the log should give its spare files back. A file system with a quota can be full
@@ -244,7 +246,10 @@ static void adjust_ballast(struct health *health, const struct stores *stores)
 {
     bool is_needed =
         stores->are_full ? stores->cannot_reopen : health->lacks_room || log_needs_ballast(health);
-    bool has_deletes = health->took_deletes || health->found_deletes;
+    /* A program that has just filled the disk has not noticed this yet. */
+    bool is_filling =
+        health->lacks_room && health->checked_us - health->accepted_us < FIRST_PART_DELAY_US;
+    bool has_deletes = (health->took_deletes || health->found_deletes) && !is_filling;
     bool lacks_merge_space =
         has_deletes && health->free_bytes < stores->needed + stores->merge_size;
     is_needed &= has_deletes;
