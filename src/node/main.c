@@ -24,9 +24,10 @@ enum { EARLY_ERROR_SIZE = 8192 }; /* enough for a path and an explanation */
 
 /* Options that jemalloc reads at its start. The batch of a flush is one buffer of many megabytes.
  * By default jemalloc returns such a buffer to the kernel immediately, and the next flush has to
- * get its pages again. */
+ * get its pages again. With one arena, the loop can use the pages that helper threads have freed.
+ */
 extern const char *malloc_conf;
-const char *malloc_conf = "oversize_threshold:0";
+const char *malloc_conf = "oversize_threshold:0,narenas:1";
 
 static void print_line(FILE *to, struct bytes text)
 {
