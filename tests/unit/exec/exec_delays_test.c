@@ -36,7 +36,7 @@ static void paging_out_is_a_delay_only_above_the_limit(void **state)
     assert_int_equal(counters_take_delays(f->box.exec).page_out_us, 0);
     f->box.limits.memory_max = 1;
     exec_set_limits(f->box.exec, f->box.limits);
-    box_turn(&f->box);
+    box_turns(&f->box, 2); /* The first turn only notices the lower limit. */
     assert_int_equal(counters_take_delays(f->box.exec).page_out_us, 3000);
     fixture_free(f);
 }
