@@ -6,6 +6,7 @@
         check_copy(quoin, master)                  # waits for the offset, and compares all data
 """
 
+import contextlib
 import socket
 import threading
 
@@ -161,17 +162,18 @@ class FakeMaster:
         self.disconnect()
 
     def run(self):
-        try:
+        with contextlib.suppress(OSError):
             while True:
-                self.serve(self.listener.accept()[0])
-        except OSError:
-            pass
+                connection = self.listener.accept()[0]
+                with contextlib.suppress(OSError):  # Either side may end it during the offer.
+                    self.serve(connection)
 
     def serve(self, connection):
         while request := connection.recv(4096):
             if b"PSYNC" in request:
                 with self.sending:  # A request is listed before its answer has any effect.
-                    self.connection, offer = connection, self.offer
+                    self.connection = connection
+                    offer = self.offer  # A later one is followed by the end of this connection.
                     self.psyncs.append(request.split(b"\r\n")[4:7:2])
                     connection.sendall(offer(int(self.psyncs[-1][1])) if callable(offer) else offer)
                 return

@@ -458,6 +458,16 @@ def wait_for(condition, seconds=10, what="the condition"):
         time.sleep(0.005)
 
 
+def refuse_writes(servers):
+    """Raises disk-reserve beyond any disk. Waits for all nodes, because leaderships move to one
+    that has not checked its disk yet."""
+    for server in servers:
+        with server.client() as client:
+            ask(client, "CONFIG SET disk-reserve 1000000gb", "OK")
+    wait_for(lambda: all(server.info()["writes_refused"] == "1" for server in servers),
+             what="a refusal on each node")
+
+
 def with_enough_time(attempt, ms):
     """For steps that must be complete before a TTL or another limit of `ms` ends. attempt(ms)
     returns a false value if the machine was too slow, and is then repeated with twice the time.

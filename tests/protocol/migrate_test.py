@@ -41,7 +41,8 @@ class Target:
                 connection, _ = self.listener.accept()
                 self.open.append(connection)
                 self.accepted.set()
-                self.serve(self, connection)
+                with contextlib.suppress(OSError):
+                    self.serve(self, connection)
 
     def __enter__(self):
         return self

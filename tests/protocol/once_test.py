@@ -12,7 +12,7 @@ import pytest
 
 from cluster import Cluster, shard_line
 from options import OPTIONS
-from quoin import E, Server, ask, asks, same, wait_for
+from quoin import E, Server, ask, asks, refuse_writes, same, wait_for
 from resp import NULL_ARRAY, Client, ConnectionClosed, Error, typed
 from storm import Worker, Workload, in_turn, kill_briefly, nemesis
 
@@ -310,15 +310,16 @@ def test_without_a_disk_tokens_get_a_quarter_of_maxmemory():
 
 
 @pytest.mark.quoin_only
-def test_a_repeat_gets_its_reply_while_writes_are_refused():
-    for directive, value, error in (("maxdata", 1, "OOM…"), ("disk-reserve", 1 << 60, "MISCONF…")):
-        with Server() as server, server.client() as client:
-            ask(client, "ONCE t INCR n", 1)
-            for node in server.nodes:
-                with node.client() as admin:
-                    ask(admin, f"CONFIG SET {directive} {value}", "OK")
-            wait_for(lambda: isinstance(client("SET", "a", 1), Error), what="refused writes")
-            asks(client, ("ONCE t INCR n", 1), ("ONCE new INCR n", E(error)), ("GET n", b"1"))
+@pytest.mark.parametrize("error", ["OOM", "MISCONF"])
+def test_a_repeat_gets_its_reply_while_writes_are_refused(error):
+    with Server() as server, server.client() as client:
+        ask(client, "ONCE t INCR n", 1)
+        if error == "OOM":
+            ask(client, "CONFIG SET maxdata 1", "OK")
+        else:
+            refuse_writes(server.nodes)
+        wait_for(lambda: isinstance(client("SET", "{n}a", 1), Error), what="refused writes")
+        asks(client, ("ONCE t INCR n", 1), ("ONCE new INCR n", E(f"{error}…")), ("GET n", b"1"))
 
 
 @pytest.mark.quoin_only

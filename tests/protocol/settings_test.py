@@ -11,7 +11,7 @@ import pytest
 from cluster import Cluster, shard_line
 from following import FakeMaster, full_sync
 from observing import codes, wait_for_finding, wait_for_health
-from quoin import E, Server, ask, asks, same, wait_for, with_enough_time
+from quoin import E, Server, ask, asks, refuse_writes, same, wait_for, with_enough_time
 
 pytestmark = pytest.mark.quoin_only
 
@@ -356,8 +356,7 @@ def test_the_pause_of_a_single_node_continues_in_the_cluster_that_it_becomes():
 def test_a_pause_can_be_ended_while_the_disk_is_full():
     with plain() as nodes, clients_of(nodes) as clients:
         ask(clients[0], "CLIENT PAUSE 600000 WRITE", "OK")
-        for client in clients:
-            ask(client, "CONFIG SET disk-reserve 1000000gb", "OK")
+        refuse_writes(nodes.servers.values())
         for client in clients:
             wait_for(lambda: client("SCRIPT", "LOAD", f"return {time.monotonic()}")
                      .startswith(b"MISCONF"), what="refused writes")
@@ -370,11 +369,7 @@ def test_access_can_be_revoked_while_the_disk_is_full(shards):
     with plain(shards=shards) as nodes, clients_of(nodes) as clients:
         asks(clients[0], *((f"ACL SETUSER {name} on >old +@all", "OK") for name in "abc"))
         clients[0]("ACCESSKEY", "CREATE", "b", "K" * 20, "s" * 40)
-        for client in clients:
-            ask(client, "CONFIG SET disk-reserve 1000000gb", "OK")
-        # Leaderships move to a node that has not checked its disk yet.
-        wait_for(lambda: all(b"writes_refused:1" in client("INFO") for client in clients),
-                 what="a refusal on each node")
+        refuse_writes(nodes.servers.values())
         for client in clients:
             wait_for(lambda: client("SCRIPT", "LOAD", f"return {time.monotonic()}")
                      .startswith(b"MISCONF"), what="refused writes")
@@ -393,9 +388,7 @@ def test_catalog_writes_count_as_no_keys_and_their_errors_count_once():
     with Server() as server, server.client() as client:
         asks(client, (["EVAL", "return 1", 0], 1), ("SCRIPT FLUSH", "OK"), ("ACL SETUSER u", "OK"))
         same(server.total("keys_changed"), 0)
-        for node in server.nodes:
-            with node.client() as operator:
-                ask(operator, "CONFIG SET disk-reserve 1000000gb", "OK")
+        refuse_writes(server.nodes)
         ask(client, "CONFIG RESETSTAT", "OK")  # The transfers of a start may have been refused.
         wait_for(lambda: client("SCRIPT", "LOAD", f"return {time.monotonic()}")
                  .startswith(b"MISCONF"), what="refused writes")
