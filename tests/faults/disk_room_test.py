@@ -28,11 +28,21 @@ SEGMENT = MIB
 
 
 def run(client, requests):
-    requests = list(requests)
-    for at in range(0, len(requests), 500):
-        errors = [reply for reply in client.pipeline(*requests[at:at + 500])
-                  if isinstance(reply, Error)]
-        same(errors[:1], [])
+    for batch in batches(requests, 500):
+        same([reply for reply in client.pipeline(*batch) if isinstance(reply, Error)][:1], [])
+
+
+def load(client, requests):
+    """While the flushes lag, a small disk may refuse writes for a moment. These are repeated."""
+    def is_accepted(batch):
+        refused = [(request, reply) for request, reply in zip(batch, client.pipeline(*batch))
+                   if isinstance(reply, Error)]
+        same([reply for _, reply in refused if b"accepted writes need" not in reply][:1], [])
+        batch[:] = [request for request, _ in refused]
+        return not batch
+
+    for batch in batches(requests, 500):
+        wait_for(lambda: is_accepted(batch), PATIENCE, "the end of a refusal")
 
 
 def batches(numbers, size=100):
@@ -499,7 +509,7 @@ def test_deletes_get_the_space_of_a_compaction_after_another_program_has_filled_
 def test_a_full_disk_gets_space_without_a_further_request(is_expiry):
     with server_with_small_reserve() as (disk, server), server.client() as client:
         ask(client, "DEBUG SET-ACTIVE-EXPIRE 0", "OK")
-        run(client, [("SET", noise(n, 300), noise(n, 1000), "PX", 1000) for n in range(25000)])
+        load(client, [("SET", noise(n, 300), noise(n, 1000), "PX", 1000) for n in range(25000)])
         take_reserve(disk, server, client)
         if not is_expiry:
             disk.give_back()
