@@ -5,6 +5,7 @@ import errno
 import glob
 import os
 import random
+import re
 import time
 
 import pytest
@@ -590,10 +591,23 @@ def test_a_cluster_whose_disks_are_full_to_the_last_byte_frees_space_on_each_nod
             wait_for(lambda: node.info()["writes_refused"] == "0", PATIENCE, "space on each node")
 
 
-def turn_filler_into_orphan(server, disk):
+def make_replaced_table(server, client):
+    """Returns the number of a table that a compaction has replaced and deleted."""
+    [path] = glob.glob(os.path.join(server.data, "shard-*/gen-*/LOG"))
+
+    def find():
+        adding("MSET", words=lambda n: (n, noise(n)), count=3000)(client)
+        flush(client)
+        with open(path, "rb") as file:
+            return re.search(rb"Delete type=2 #(\d+)", file.read())
+    return int(wait_for(find, PATIENCE, "a compaction")[1])
+
+
+def turn_filler_into_orphan(server, disk, number=999999):
     """Returns its path. It looks like a table of a compaction that has filled the disk."""
     [generation] = glob.glob(os.path.join(server.data, "shard-*/gen-*"))
-    os.rename(os.path.join(disk.root, "other"), orphan := os.path.join(generation, "999999.ldb"))
+    orphan = os.path.join(generation, f"{number:06}.ldb")
+    os.rename(os.path.join(disk.root, "other"), orphan)
     return orphan
 
 
@@ -605,30 +619,38 @@ def wait_for_refusal(server, fill):
     wait_for(refuses, PATIENCE, "a refusal")
 
 
-@pytest.mark.parametrize("is_stopped", [False, True], ids=["running", "stopped"])
-def test_the_tables_of_a_compaction_that_has_filled_the_disk_are_deleted(is_stopped):
+@pytest.mark.parametrize("kind, is_stopped", [("output", False), ("output", True), ("input", False),
+                                              ("input", True), ("varying output", False)])
+def test_the_tables_of_a_compaction_that_has_filled_the_disk_are_deleted(kind, is_stopped):
     """Without a reserve there is no ballast, as after several such compactions."""
     with SmallDisk() as disk, \
             Server(directory=disk.root, disk_reserve=0, flush_age_ms=100) as server:
         with server.client() as client:
+            number = make_replaced_table(server, client) if kind == "input" else 999999
             STRINGS(client)
         wait_until_flushed(server)
         if is_stopped:
             server.kill()
         disk.take(leave=0)
-        orphan = turn_filler_into_orphan(server, disk)
+        orphan = turn_filler_into_orphan(server, disk, number)
 
         def fill_again():
             disk.take(leave=0)
             if not os.path.exists(orphan):  # The end of any compaction deletes it.
-                turn_filler_into_orphan(server, disk)
+                turn_filler_into_orphan(server, disk, number)
+
+        def is_deleted():
+            if kind == "varying output":
+                with contextlib.suppress(FileNotFoundError):
+                    os.truncate(orphan, os.path.getsize(orphan) - 1)
+            return not os.path.exists(orphan)
         if is_stopped:
             server.start()
         else:
             wait_for_refusal(server, fill_again)
         with server.client() as client:
             ask(client, "DEL 0", 1)
-            wait_for(lambda: not os.path.exists(orphan), PATIENCE, "the deletion")
+            wait_for(is_deleted, PATIENCE, "the deletion")
             resumes(client)
         server.restart(hard=True)
         with server.client() as client:

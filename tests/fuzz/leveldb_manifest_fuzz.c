@@ -9,7 +9,7 @@
 
 #define DIR "db"
 
-enum { LOG_COUNT = 4, MANIFEST = 8, RECORD_SIZE_MAX = 24 };
+enum { LOG_COUNT = 4, MANIFEST = 8, RECORD_HEADER_SIZE = 7, RECORD_SIZE_MAX = 24 };
 
 /* The MANIFEST begins with a change that needs the second log and the first table. */
 static const char *const NAMES[] = {"000001.log", "000002.log", "000003.log",
@@ -99,12 +99,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     uint64_t orphans_size = leveldb_manifest_find_orphans(disk, DIR, false);
     ASSERT(sim_disk_steps(disk) == steps);
 
-    bool has_added_table = sim_disk_exists(disk, DIR "/000005.ldb");
+    size_t usable = find_usable_size(disk);
     ASSERT(leveldb_manifest_find_orphans(disk, DIR, true) == orphans_size);
     ASSERT(sim_disk_used(disk) == used - orphans_size);
-    ASSERT(sim_disk_exists(disk, DIR "/000005.ldb") == has_added_table);
+    if (usable == RECORD_HEADER_SIZE + sizeof(FIRST_CHANGE))
+        ASSERT(sim_disk_exists(disk, DIR "/000005.ldb"));
 
-    size_t usable = find_usable_size(disk);
+    usable = find_usable_size(disk);
     if (leveldb_manifest_cut_unusable_end(disk, DIR, &text))
         ASSERT(sim_disk_content(disk, DIR "/MANIFEST-000009").size == usable);
     ASSERT(!leveldb_manifest_cut_unusable_end(disk, DIR, &text));

@@ -16,6 +16,7 @@ struct value_reclaim {
     uint64_t deleted;
     uint64_t vacuumed_at;    /* their sum when the last vacuum began */
     uint64_t value_size_max; /* of the values that this process has written or sampled */
+    uint64_t merged_size;    /* the last result of find_endangered_merge */
 };
 
 static inline void value_reclaim_note_size(struct value_reclaim *reclaim, uint64_t size)

@@ -382,12 +382,37 @@ static enum kv_err move_block(struct slice *slice, struct value_index *index, st
     return report_damage(slice->self, &slice->file, KV_DAMAGED, error);
 }
 
+/* Returns what a merge of LevelDB has written so far, if a slice could take the space that it still
+ * needs. Otherwise returns 0. */
+static uint64_t find_endangered_merge(struct values_kv *self)
+{
+    struct disk *disk = self->files.disk;
+    uint64_t merge_size = kv_merge_size(self->inner), free_bytes;
+    bool is_scarce = merge_size > 0 &&
+                     disk->ops->free_space(disk, self->files.dir, &free_bytes) == DISK_OK &&
+                     free_bytes < merge_size + SLICE_SIZE;
+    return is_scarce ? kv_orphans_size(self->inner) : 0;
+}
+
+/* A merge that finds the disk full stops all writes, so the copies wait for it. One that does not
+ * advance may never end; then each slice moves one block. */
+static bool may_move_block(struct values_kv *self)
+{
+    struct value_reclaim *reclaim = &self->reclaim;
+    uint64_t earlier_size = reclaim->merged_size;
+    reclaim->merged_size = find_endangered_merge(self);
+    if (reclaim->merged_size == 0)
+        return true;
+    reclaim->spent = SLICE_SIZE;
+    return reclaim->merged_size == earlier_size;
+}
+
 static enum kv_err move_blocks(struct slice *slice, struct buf *error)
 {
     struct value_reclaim *reclaim = &slice->self->reclaim;
     struct value_index index = {0};
     enum kv_err err = KV_OK;
-    while (reclaim->end > 0 && reclaim->spent < SLICE_SIZE) {
+    while (reclaim->end > 0 && reclaim->spent < SLICE_SIZE && may_move_block(slice->self)) {
         reclaim->spent += INDEX_COST;
         err = value_index_read(slice->file.handle, reclaim->end, &index);
         err = report_damage(slice->self, &slice->file, err, error);

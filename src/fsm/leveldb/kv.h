@@ -171,8 +171,9 @@ struct kv_ops {
     /* Returns the free disk space that the next merge of the newest sorted files may need. May be
      * NULL; call kv_merge_size. */
     uint64_t (*merge_size)(struct kv *kv);
-    /* Returns the bytes of the files that a merge has written, which has failed or still runs.
-     * Opening the database deletes them, even on a full disk. May be NULL; call kv_orphans_size. */
+    /* Returns the bytes of the files of a merge that has failed or still runs, and of replaced
+     * ones. Opening the database deletes them, even on a full disk. May be NULL; call
+     * kv_orphans_size. */
     uint64_t (*orphans_size)(struct kv *kv);
 };
 

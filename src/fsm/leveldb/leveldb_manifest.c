@@ -21,9 +21,11 @@ enum field_tag {
     TAG_PREVIOUS_LOG = 9,
 };
 
+enum table_state { TABLE_UNKNOWN = 0, TABLE_ADDED, TABLE_REMOVED };
+
 struct replay {
-    struct buf names; /* pointers to the names in the directory, sorted */
-    bool *is_added;   /* for each of these names, whether a change adds this table */
+    struct buf names;         /* pointers to the names in the directory, sorted */
+    enum table_state *tables; /* for each of these names */
     int64_t missing_tables;
     uint64_t log_number; /* of the oldest log that is needed; 0 in a new database */
     bool has_log;
@@ -52,13 +54,14 @@ static bool has_file(const struct replay *replay, uint64_t number, const char *s
     return find_file(replay, number, suffix) != NULL;
 }
 
-static void add_table(struct replay *replay, uint64_t number)
+/* A change that moves a table to another level first removes it, and then adds it. */
+static void set_table(struct replay *replay, uint64_t number, enum table_state state)
 {
     const char **found = find_file(replay, number, "ldb");
     if (found == NULL)
-        replay->missing_tables++;
+        replay->missing_tables += state == TABLE_ADDED ? 1 : -1;
     else
-        replay->is_added[found - (const char **)replay->names.data] = true;
+        replay->tables[found - (const char **)replay->names.data] = state;
 }
 
 static uint64_t read_varint(struct fields *in)
@@ -103,10 +106,10 @@ static bool replay_field(struct replay *replay, struct fields *in)
         replay->has_log = has_file(replay, replay->log_number, "log");
         break;
     case TAG_REMOVED_TABLE:
-        replay->missing_tables -= !has_file(replay, read_varint(in), "ldb");
+        set_table(replay, read_varint(in), TABLE_REMOVED);
         break;
     case TAG_ADDED_TABLE:
-        add_table(replay, read_varint(in));
+        set_table(replay, read_varint(in), TABLE_ADDED);
         (void)read_varint(in);
         skip_text(in);
         skip_text(in);
@@ -136,14 +139,14 @@ static struct replay begin_replay(const struct buf *names)
     size_t count = replay.names.size / sizeof(char *);
     if (count > 0)
         qsort(replay.names.data, count, sizeof(char *), compare_names);
-    replay.is_added = mem_zero((count + 1) * sizeof(bool));
+    replay.tables = mem_zero((count + 1) * sizeof(*replay.tables));
     return replay;
 }
 
 static void end_replay(struct replay *replay)
 {
     buf_free(&replay->names);
-    mem_free(replay->is_added);
+    mem_free(replay->tables);
 }
 
 static bool has_all_files(const struct replay *replay)
@@ -365,11 +368,29 @@ bool leveldb_manifest_check_logs(struct disk *disk, const char *dir, struct buf 
     return is_good;
 }
 
-/* A table that a change has removed is no orphan, because that change may not be synced. */
+/* Also syncs the names of the tables and logs that the changes add. */
+static bool sync_manifest(struct disk *disk, const char *dir)
+{
+    struct buf path = {0}, content = {0};
+    struct disk_file *file;
+    bool is_synced = read_manifest(disk, dir, &path, &content) &&
+                     disk->ops->open(disk, (const char *)path.data, false, &file) == DISK_OK;
+    if (is_synced) {
+        is_synced = file->ops->sync(file) == DISK_OK && disk->ops->sync_dir(disk, dir) == DISK_OK;
+        file->ops->close(file);
+    }
+    buf_free(&path);
+    buf_free(&content);
+    return is_synced;
+}
+
+/* A removed table may be deleted only if that change is durable. An earlier sync may have failed,
+ * so the MANIFEST is read after this one, from the disk itself. */
 uint64_t leveldb_manifest_find_orphans(struct disk *disk, const char *dir, bool deletes)
 {
     struct buf path = {0}, content = {0}, names = {0};
     uint64_t size = 0;
+    bool takes_removed = !deletes || sync_manifest(disk, dir);
     bool is_read = disk->ops->list_dir(disk, dir, &names) == DISK_OK &&
                    read_manifest(disk, dir, &path, &content);
     struct replay replay = begin_replay(&names);
@@ -377,7 +398,8 @@ uint64_t leveldb_manifest_find_orphans(struct disk *disk, const char *dir, bool 
         is_read && replay_all_changes(&replay, buf_bytes(&content)) && has_all_files(&replay);
     for (size_t i = 0; is_valid && i < replay.names.size / sizeof(char *); i++) {
         const char *name = ((const char **)replay.names.data)[i];
-        if (replay.is_added[i] || !leveldb_is_table_name(name))
+        if (replay.tables[i] == TABLE_ADDED ||
+            (replay.tables[i] == TABLE_REMOVED && !takes_removed) || !leveldb_is_table_name(name))
             continue;
         const char *table = path_join(&path, dir, name);
         uint64_t table_size = size_of_file(disk, table);

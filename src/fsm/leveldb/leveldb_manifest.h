@@ -39,8 +39,11 @@ MUST_USE bool leveldb_manifest_check_logs(struct disk *disk, const char *dir, st
 
 bool leveldb_is_table_name(const char *name);
 
-/* An *orphan* is a table that no change of the MANIFEST adds: a compaction is writing it, or has
- * failed. Returns the bytes of the orphans in dir, and deletes them if `deletes` is true. Returns 0
- * if the MANIFEST has an invalid record, or needs a missing file. Blocks. REQUIRES for `deletes`:
- * the database is closed. */
+/* An *orphan* is a table that the MANIFEST does not need. A compaction is writing it, or has
+ * failed, or has replaced it while a reader used it; after an error, LevelDB deletes no file any
+ * more.
+ *
+ * Returns the bytes of the orphans in dir, and deletes them if `deletes` is true. Returns 0 if the
+ * MANIFEST has an invalid record, or needs a missing file. Blocks. REQUIRES for `deletes`: the
+ * database is closed. */
 uint64_t leveldb_manifest_find_orphans(struct disk *disk, const char *dir, bool deletes);

@@ -32,7 +32,8 @@ enum {
     /* Blob files are also examined without a flush. If another program fills the disk, writes are
      * refused, so no flush may follow, although the files have dead values. */
     VALUES_PERIOD_MS = 10000,
-    /* Orphans that have not grown in this time are those of a failed compaction. */
+    /* Orphans that have not grown in this time are those of a failed compaction. Their size may
+     * still vary: if the memtable does not fit, LevelDB tries it again for each merged row. */
     ORPHANS_PERIOD_MS = 1000,
     ORPHANS_DOUBLINGS_MAX = 16, /* of the pause before LevelDB is closed for them once more */
     OPEN_SPARE = 256 * 1024,    /* Opening needs this much besides a table for LevelDB's log. */
@@ -505,7 +506,7 @@ static void finish_find_orphans_job(struct store *store)
 {
     struct store_orphans *orphans = &store->orphans;
     uint64_t size = store->work.orphans_size;
-    orphans->make_room = may_close_for_orphans(store) && size == orphans->size &&
+    orphans->make_room = may_close_for_orphans(store) && size <= orphans->size &&
                          size >= store->memtable.size + OPEN_SPARE;
     orphans->size = size;
     orphans->check_ms = store->now_ms + ORPHANS_PERIOD_MS;

@@ -13,6 +13,7 @@
 #include "base/util/prng.h"
 #include "kv_memory.h"
 #include "sim_disk.h"
+#include "fsm/blob/kv_values_state.h"
 
 #define DIR        "data/gen"
 #define FIRST_FILE DIR "/values-00000001"
@@ -345,6 +346,44 @@ static void dead_files_are_deleted_on_a_full_disk(void **state)
     assert_true(values_are_equal(fixture, NULL, NULL));
 }
 
+static uint64_t constant_size(struct kv *kv)
+{
+    (void)kv;
+    return FILE_SIZE;
+}
+
+static uint64_t growing_size(struct kv *kv)
+{
+    static uint64_t size;
+    (void)kv;
+    return ++size;
+}
+
+static void copies_leave_scarce_space_to_a_merge_while_it_advances(void **state)
+{
+    struct fixture *fixture = *state;
+    for (uint32_t i = 0; i < 100; i++) {
+        write_both(fixture, 0, 9, (uint8_t)i, 300);
+        write_both(fixture, 100 + i, 101 + i, 'a', 300);
+    }
+    uint64_t used = sim_disk_used(fixture->disk);
+    sim_disk_set_capacity(fixture->disk, 2 * used);
+    struct kv *inner = CONTAINER_OF(fixture->kv, struct values_kv, kv)->inner;
+    const struct kv_ops *own = inner->ops;
+    struct kv_ops merging = *own;
+    merging.merge_size = constant_size;
+    merging.orphans_size = growing_size;
+    inner->ops = &merging;
+    reclaim_all(fixture);
+    uint64_t used_during_merge = sim_disk_used(fixture->disk);
+    merging.orphans_size = constant_size;
+    reclaim_all(fixture);
+    inner->ops = own;
+    assert_int_equal(used_during_merge, used);
+    assert_true(sim_disk_used(fixture->disk) < used / 2);
+    assert_true(values_are_equal(fixture, NULL, NULL));
+}
+
 static size_t count_files_after_many_values(struct fixture *fixture, uint32_t files_max)
 {
     const struct kv_values_options own = {.value_size_min = LARGE,
@@ -587,6 +626,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(databases_share_the_free_disk_space, setup, teardown),
         cmocka_unit_test_setup_teardown(deleting_all_keys_frees_nearly_all_space, setup, teardown),
         cmocka_unit_test_setup_teardown(dead_files_are_deleted_on_a_full_disk, setup, teardown),
+        cmocka_unit_test_setup_teardown(copies_leave_scarce_space_to_a_merge_while_it_advances,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(the_number_of_files_has_a_limit, setup, teardown),
         cmocka_unit_test_setup_teardown(values_that_died_before_a_restart_are_freed, setup,
                                         teardown),
