@@ -23,6 +23,7 @@
 #include "router/forward/origin.h"
 #include "server/resp/tls_settings.h"
 #include "server/sqs/jobs.h"
+#include "exec/warm/uses_file.h"
 
 enum {
     EVENTS_MAX = 1024,
@@ -363,6 +364,8 @@ static void open_health(struct node *node)
         .limits = node->limits.health,
     };
     node->health = health_new(&options);
+    if (health_found_full_disk(node->health))
+        uses_file_delete(options.disk, options.dir);
 }
 
 /* Passes to raft/health/ the components that it checks. They did not exist when raft/health/ was

@@ -657,6 +657,22 @@ def test_the_tables_of_a_compaction_that_has_filled_the_disk_are_deleted(kind, i
             same(client("MGET", *range(1, COUNT)), [noise(number) for number in range(1, COUNT)])
 
 
+@pytest.mark.parametrize("is_stopped", [False, True], ids=["running", "stopped"])
+def test_the_lists_of_hot_keys_give_their_space_to_a_full_disk(is_stopped):
+    with server_with_small_reserve() as (disk, server):
+        if is_stopped:
+            server.kill()
+        for name in ("hot-keys", "hot-keys.tmp"):
+            with open(os.path.join(server.data, name), "wb") as file:
+                file.write(noise(0, 8 * MIB))
+        if is_stopped:
+            os.remove(os.path.join(server.data, "ballast"))
+        disk.take(leave=0)
+        if is_stopped:
+            server.start()
+        wait_for(lambda: size_of(server, "hot-keys*") < MIB, PATIENCE, "the space")
+
+
 def test_leveldb_stays_open_on_a_full_disk_while_nobody_deletes():
     """Another program could take the space that LevelDB needs to open again."""
     with SmallDisk() as disk, Server(directory=disk.root, flush_age_ms=100) as server:

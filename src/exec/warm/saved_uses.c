@@ -12,6 +12,8 @@ enum {
     /* A large file is written less often, so that the disk gets at most 100 KB per second. */
     PAUSE_PER_BYTE_US = 10,
     SAVE_NOW_OBJECTS_MAX = 4 << 20, /* A pass over more objects would delay a stop by seconds. */
+    /* A shorter refusal of writes keeps the file. A program that fills the disk fails meanwhile. */
+    DELETE_DELAY_US = 3 * 1000 * 1000,
 };
 
 enum saved_state { SAVED_LOADING, SAVED_WAITING, SAVED_SAVING };
@@ -25,7 +27,8 @@ struct memory_summary {
 struct saved_uses {
     struct saved_uses_options options;
     enum saved_state state;
-    uint64_t next_us; /* of the next check or block */
+    uint64_t next_us;   /* of the next check or block */
+    uint64_t delete_us; /* when the file gives its space back; 0: writes are accepted */
 
     /* These fields belong to the job while is_running is true. */
     struct job job;
@@ -88,6 +91,12 @@ static void write_block(struct job *job)
 {
     struct saved_uses *saved = job->owner;
     saved->err = uses_file_write_block(&saved->file, &saved->block, saved->is_last);
+}
+
+static void delete_file(struct job *job)
+{
+    struct saved_uses *saved = job->owner;
+    uses_file_delete(saved->file.disk, saved->file.dir);
 }
 
 static void end_file_job(struct job *job)
@@ -221,9 +230,27 @@ static void begin_saving_if_due(struct saved_uses *saved)
     saved->next_us = exec->now.boot_us;
 }
 
+/* The deletes on a full disk may need the space of the file. Returns true if a job has started. */
+static bool delete_if_disk_is_full(struct saved_uses *saved)
+{
+    struct exec *exec = saved->options.exec;
+    if (exec_get_write_refusal(exec) == NULL)
+        saved->delete_us = 0;
+    else if (saved->delete_us == 0)
+        saved->delete_us = exec->now.boot_us + DELETE_DELAY_US;
+    if (saved->delete_us == 0 || exec->now.boot_us < saved->delete_us)
+        return false;
+    saved->delete_us = UINT64_MAX;
+    saved->summary.stamp = UINT64_MAX; /* The file is out of date. */
+    if (saved->state == SAVED_SAVING)
+        begin_waiting(saved);
+    start_file_job(saved, delete_file);
+    return true;
+}
+
 bool saved_uses_continue(struct saved_uses *saved)
 {
-    if (saved->is_running || worker_is_full(saved->options.worker))
+    if (saved->is_running || worker_is_full(saved->options.worker) || delete_if_disk_is_full(saved))
         return false;
     switch (saved->state) {
     case SAVED_LOADING:

@@ -91,3 +91,11 @@ enum disk_err uses_file_write_block(struct uses_file *file, const struct uses_bl
     mem_free(path);
     return err;
 }
+
+void uses_file_delete(struct disk *disk, const char *dir)
+{
+    struct buf path = {0};
+    (void)disk->ops->remove(disk, path_join(&path, dir, USES_FILE_NAME));
+    (void)disk->ops->remove(disk, path_join(&path, dir, USES_FILE_NAME ".tmp"));
+    buf_free(&path);
+}

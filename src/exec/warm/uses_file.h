@@ -26,3 +26,6 @@ MUST_USE bool uses_file_read_block(struct uses_file *file, struct uses_block *bl
  * replaces DIR/hot-keys. After an error, the temporary file is deleted. */
 MUST_USE enum disk_err uses_file_write_block(struct uses_file *file, const struct uses_block *block,
                                              bool is_last);
+
+/* Deletes the file and the temporary one, to free disk space. Errors are ignored. */
+void uses_file_delete(struct disk *disk, const char *dir);
