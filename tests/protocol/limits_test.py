@@ -270,6 +270,13 @@ def test_a_pattern_of_sort_may_name_a_key_that_is_too_long():
         same(r("SORT", "list", "BY", "*", "GET", "*->field", "GET", "#"), [None, long])
 
 
+def test_a_pattern_of_sort_may_name_the_empty_key():
+    with Server() as server, server.client() as r:
+        asks(r, (("RPUSH", "list", ""), 1), (("SET", "", "v"), "OK"), ("SORT list GET *", [b"v"]),
+             (("EVAL", "return redis.call('SORT', KEYS[1], 'GET', '*')", 1, "list"), [b"v"]))
+        same(r.pipeline(["MULTI"], "SORT list GET *".split(), ["EXEC"])[-1], [[b"v"]])
+
+
 def test_a_text_of_17_megabytes_is_accepted_as_field_member_or_value(r):
     big = b"b" * (17 * MIB)
     asks(r, ("HSET hash f v", 1), ("ZADD zset 1 m", 1))

@@ -224,8 +224,9 @@ bool call_find_in_memory(struct call *c, struct bytes key, bool needs_value, uin
         *object = known->object;
         return true;
     }
-    bool is_hashed =
-        c->lookups.hashed_key.data == key.data && c->lookups.hashed_key.size == key.size;
+    /* An empty key that a command has composed has no address, like a missing hashed_key. */
+    bool is_hashed = key.data != NULL && c->lookups.hashed_key.data == key.data &&
+                     c->lookups.hashed_key.size == key.size;
     *order =
         is_hashed
             ? c->lookups.hashed_order
