@@ -552,6 +552,27 @@ def test_the_ballast_grows_with_the_rows_that_wait_for_a_slow_flush():
             rule(path, "")
 
 
+def test_a_running_compaction_does_not_get_the_ballast_while_nobody_deletes():
+    """New writes or another program would take the space that later deletes need."""
+    with SmallDisk(128 * MIB) as disk, Server(directory=disk.root, start=False, disk_reserve="8mb",
+                                              wal_segment_size=SEGMENT) as server:
+        path = start_preloaded(server, "broken_disk.so", "BROKEN_DISK")
+        with server.client() as client:
+            for part in range(4):
+                adding("MSET", words=lambda n: (f"{part}:{n}", noise(n)), count=7000)(client)
+                flush(client)
+            ask(client, "SET k v", "OK")
+            flush(client)  # It waits until the tables of the large ones are written.
+        [generation] = glob.glob(os.path.join(server.data, "shard-*/gen-*"))
+        os.mknod(os.path.join(generation, "999999.ldb"))
+        rule(path, "sync /gen- 0")
+        wait_for_refusal(server, lambda: disk.take(leave=5 * MIB))
+        time.sleep(1.5)  # A vacuum follows the refusal, and finds the table.
+        log = server.log()
+        rule(path, "")
+        assert "ballast" not in log
+
+
 def test_a_program_that_fills_the_disk_has_time_to_fail_before_the_ballast_is_released():
     with server_with_small_reserve() as (disk, server), server.client() as client:
         ask(client, "SET k v", "OK")

@@ -53,6 +53,7 @@ enum kv_found {
     KV_FOUND_NOTHING = 0,
     KV_FOUND_LITTLE, /* Only a thorough vacuum compacts such a range. */
     KV_FOUND_MUCH,
+    KV_FOUND_OBSOLETE, /* tables that were replaced, or that a compaction is still writing */
 };
 
 /* Large values are in blob files, so only a row with a long key is larger. It counts as several

@@ -93,7 +93,7 @@ static void begin_vacuum(struct kv *kv, const struct leveldb_tables_ops *tables,
     if (has_obsolete && vacuum->bounds.size == 0)
         push_key(&vacuum->bounds, BYTES_LITERAL("\x01"));
     if (has_obsolete)
-        vacuum->found = KV_FOUND_MUCH;
+        vacuum->found = KV_FOUND_OBSOLETE;
     buf_clear(&vacuum->last);
     buf_append_u8(&vacuum->last, UINT8_MAX);
     vacuum->sample_size = SAMPLES_SIZE / (size / PIECE_SIZE_MIN + 1);
@@ -198,7 +198,7 @@ static enum kv_err compact_piece(struct kv *kv, const struct leveldb_tables_ops 
                                  struct buf *error)
 {
     enum kv_err err = KV_OK;
-    if (vacuum->found == KV_FOUND_MUCH) {
+    if (vacuum->found != KV_FOUND_LITTLE) {
         struct kv_batch *markers = kv->ops->batch_new(kv);
         add_markers(kv, markers, buf_bytes(&vacuum->bounds), piece);
         err = kv->ops->write(kv, markers, error);

@@ -101,7 +101,9 @@ void store_vacuum_finish_step(struct store *store, enum store_err err)
     /* A reader may keep the tables that the compaction replaces, so a further vacuum checks this.
      */
     vacuum->changed_rows += vacuum->kv.found != KV_FOUND_NOTHING;
-    store->counters.deletions += vacuum->kv.found == KV_FOUND_MUCH || err == STORE_FULL;
+    /* The node gives its ballast to deletions. A compaction that merely runs must not get it. */
+    store->counters.deletions += vacuum->kv.found == KV_FOUND_MUCH || err == STORE_FULL ||
+                                 (vacuum->kv.found == KV_FOUND_OBSOLETE && store->lacks_room);
     if (err != STORE_OK) {
         store_vacuum_reset(store);
         vacuum->has_deletes |= vacuum->kv.is_thorough;
