@@ -189,7 +189,7 @@ def test_commands_that_read_a_whole_value_do_not_stop_the_loop():
             ask(client, "DEL k", 1)
 
 
-@pytest.mark.soak
+@pytest.mark.full
 def test_big_values_leave_memory_without_stopping_the_loop():
     with new_server(maxmemory="4gb") as server, server.client(timeout=120) as client:
         for kind in TYPES:
@@ -197,7 +197,7 @@ def test_big_values_leave_memory_without_stopping_the_loop():
         settle(client)
         with Stall(client, "paging out"):
             ask(client, "CONFIG SET maxmemory 1mb", "OK")
-            wait_for(lambda: int(parse_info(client("INFO", "memory"))["hot_memory"]) < 2 << 20, 20,
+            wait_for(lambda: int(parse_info(client("INFO", "memory"))["hot_memory"]) < 2 << 20, 90,
                      "the end of paging")
 
 

@@ -9,8 +9,10 @@
 
 enum {
     /* The loop processes such a slice in about a millisecond. */
-    SLICE_ROWS = 4096,
+    SLICE_ROWS = 512,
     SLICE_SIZE = 1 << 20,
+    /* The entries that pile up behind a slow commit are all applied in one turn. */
+    UNAPPLIED_SIZE_MAX = 16 << 10,
     HEAD_LOADS_MAX = 8,
     STEPS_MAX = 16, /* in one call; most candidates need no work at all */
     REFUSED_US = 10 * 1000 * 1000,
@@ -210,6 +212,9 @@ static bool log_index_rows(struct conversion *conversion)
         (!conversion->is_last_slice || paged_builder_end_pass(conversion->builder, &rows));
     buf_free(&conversion->slice);
     conversion->has_slice = false;
+    if (shard_applied_index(es->shard) >= conversion->awaited_index)
+        conversion->unapplied_size = 0;
+    conversion->unapplied_size += rows.size;
     if (is_valid && rows.size > 0) {
         open_entry_close(es); /* Both parts together could exceed entry-max. */
         open_entry_begin(es);
@@ -254,9 +259,10 @@ static bool finish_index(struct conversion *conversion, struct found_value at)
 static bool must_wait(const struct conversion *conversion)
 {
     const struct exec_shard *es = conversion->rows.es;
+    bool may_run_ahead =
+        conversion->stage == CONVERSION_READING && conversion->unapplied_size < UNAPPLIED_SIZE_MAX;
     return !leader_may_change_shard(es) || conversion->rows.is_running ||
-           (conversion->stage != CONVERSION_READING &&
-            shard_applied_index(es->shard) < conversion->awaited_index) ||
+           (!may_run_ahead && shard_applied_index(es->shard) < conversion->awaited_index) ||
            shard_backlog_bytes(es->shard) >= es->exec->limits.backlog_max / 4 * 3;
 }
 

@@ -30,6 +30,7 @@ struct conversion {
 
     struct paged_builder *builder; /* NULL: no index is being built */
     uint64_t index_id;             /* the conversion has a claim on it; 0: none */
+    size_t unapplied_size;         /* of its rows, since awaited_index was last reached */
     struct row_scan rows;
     struct buf slice; /* rows that were read, and that the builder has not received */
     bool has_slice, is_last_slice;
