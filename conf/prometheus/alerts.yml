@@ -178,15 +178,6 @@ groups:
 
   - name: quoin-backups
     rules:
-      # 26 hours suit a daily backup. A cluster that has never had a backup causes no alert.
-      - alert: QuoinBackupOld
-        expr: time() - (max by (job) (quoin_backup_last_time_seconds) > 0) > 26 * 3600
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "The newest backup of {{ $labels.job }} is older than 26 hours."
-          description: Check the job that runs quoin-admin backup (backup.md).
-
       - alert: QuoinSaveFailed
         expr: quoin_rdb_last_bgsave_status_info{rdb_last_bgsave_status="err"}
         for: 5m
@@ -202,3 +193,34 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write its archive."
           description: Backups and the change stream lose old changes. Check the disk (changes.md).
+
+  # The findings of OBSERVE HEALTH (observe.md), except for those with a rule of their own above.
+  - name: quoin-findings
+    rules:
+      - alert: QuoinCriticalFinding
+        expr: >
+          max by (job, code) (quoin_finding_severity{
+            code!~"no-majority|no-leader|writes-stalled|disk-full"}) == 2
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has the problem {{ $labels.code }}."
+          description: quoin-admin status names the node and the remedy.
+
+      - alert: QuoinFinding
+        expr: >
+          max by (job, code) (quoin_finding_severity{
+            code!~"disk-full|node-down|node-sick|save-failed|archive-failing"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has the problem {{ $labels.code }}."
+          description: quoin-admin status names the node and the remedy.
+
+      - alert: QuoinNote
+        expr: max by (job, code) (quoin_finding_severity) == 0
+        for: 1d
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.job }} runs with the risk {{ $labels.code }}."
+          description: quoin-admin status explains it. Silence this alert if you have chosen it.

@@ -273,10 +273,8 @@ void exec_add_metrics(struct exec *exec, struct metrics *metrics)
          .collect = collect_databases,
          .object = "database",
          .labels = {{.name = "database", .prefix = "db"}}},
-        {.section = SECTION_HISTOGRAMS, .rows = histogram_rows, .collect = collect_histograms},
-        {.section = SECTION_HISTOGRAMS,
-         .rows = txn_histogram_rows,
-         .collect = collect_transactions},
+        {.section = SECTION_SCRAPED, .rows = histogram_rows, .collect = collect_histograms},
+        {.section = SECTION_SCRAPED, .rows = txn_histogram_rows, .collect = collect_transactions},
     };
     metrics_add_all(metrics, tables, COUNT_OF(tables), exec);
     warm_add_metrics(exec->warm, metrics);

@@ -379,12 +379,12 @@ static const struct metric_table stats_tables[] = {
      .collect = collect_errors,
      .object = "error",
      .labels = {{.name = "code", .prefix = "errorstat_"}}},
-    {.section = SECTION_HISTOGRAMS,
+    {.section = SECTION_SCRAPED,
      .rows = duration_rows,
      .collect = collect_durations,
      .object = "command",
      .labels = {{.name = "command"}}},
-    {.section = SECTION_HISTOGRAMS, .rows = turn_rows},
+    {.section = SECTION_SCRAPED, .rows = turn_rows},
 };
 
 /* As in Redis, the section is empty unless HOTKEYS has results. */

@@ -207,6 +207,7 @@ void server_add_metrics(struct server *server, struct metrics *metrics)
 {
     server_metrics_add(metrics, &server->connections);
     settings_add_metrics(server->settings, metrics);
+    certificate_watch_add_metrics(&server->acceptor, metrics);
 }
 
 bool server_close_connections(struct server *server, bool may_wait)

@@ -30,6 +30,7 @@ def test_wrong_arguments_are_named_and_end_with_2():
                         (["status", "--quiet=1"], "takes no value"),
                         (["status", "--quiet", "--quiet"], "given twice"),
                         (["status", "--timeout=0"], "--timeout must be"),
+                        (["status", "-p", "secret"], "password is -a"),
                         (["status", "--cacert", "x"], "rediss://"),
                         (["status", "-u", "http://secret@x"], "-u must have the form"),
                         (["status", "-u", "redis://secret%2@x"], "-u must have the form"),
@@ -66,6 +67,7 @@ def test_a_user_logs_in_and_needs_permissions():
         assert "REDISCLI_AUTH" in admin("status", "--help", code=0).stdout
         assert "WRONGPASS" in admin("status", "-u", url(server, "ops:no@"), code=2).stderr
         assert "NOPERM" in admin("status", "-u", url(server, "app:word@"), code=2).stderr
+        admin("-p", server.port, "--user", "ops", "status", "--pass", "p@ss:%", code=0)
         for login in ("main@", ":main@", "ops:p%40ss:%25@"):
             admin("status", "-u", url(server, login) + "/0", code=0)
         admin("status", "-u", url(server), code=0, env={**os.environ, "REDISCLI_AUTH": "main"})

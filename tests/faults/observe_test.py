@@ -42,7 +42,7 @@ def test_a_single_node_shows_its_risks_its_backup_and_its_history():
     with Server(appendfsync="everysec", loglevel="nothing") as server, server.client() as r:
         asks(r, ("SET a 1", "OK"), ("GET a", b"1"))
         health = wait_until_ok(server)
-        same(codes(health), {("few-voters", None), ("weak-appendfsync", None)})
+        same(codes(health), {("few-voters", None), ("weak-appendfsync", None), ("no-backup", None)})
         same((health["import"], health["snapshots"]), (None, []))
         same(health["backup"], {"time": None, "age_s": None, "in_progress": 0})
         assert None not in health["nodes"][0].values(), health

@@ -11,13 +11,27 @@ import shutil
 import ssl
 import subprocess
 import tempfile
+import time
 
 KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256")
+SIGNING = """[ca]
+default_ca = own
+[own]
+database = issued
+rand_serial = yes
+unique_subject = no
+policy = names
+[names]
+commonName = supplied
+"""
 
 
 class Certificates:
     def __init__(self):
         self.directory = tempfile.mkdtemp(prefix="quoin-test-")
+        for name, text in (("signing.cnf", SIGNING), ("issued", "")):
+            with open(self[name], "w") as file:
+                file.write(text)
         self.make_authority("ca")
 
     def __enter__(self):
@@ -38,13 +52,18 @@ class Certificates:
         self.run("req", "-x509", *KEY, "-nodes", "-days", "2", "-subj", f"/CN={name}",
                  "-keyout", f"{name}.key", "-out", f"{name}.crt")
 
-    def make(self, name, authority="ca", password=None):
-        """name.crt and name.key; the key is encrypted if a password is given."""
+    def make(self, name, authority="ca", password=None, days=(0, 2)):
+        """name.crt and name.key; the key is encrypted if a password is given. The certificate is
+        valid between these numbers of days from now."""
         protection = ("-passout", f"pass:{password}") if password else ("-nodes",)
         self.run("req", *KEY, *protection, "-subj", f"/CN={name}", "-keyout", f"{name}.key",
                  "-out", f"{name}.csr")
-        self.run("x509", "-req", "-in", f"{name}.csr", "-CA", f"{authority}.crt", "-CAkey",
-                 f"{authority}.key", "-CAcreateserial", "-days", "2", "-out", f"{name}.crt")
+        begin, end = (time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() - 1 + 86400 * count))
+                      for count in days)
+        self.run("ca", "-config", "signing.cnf", "-batch", "-notext", "-md",
+                 "sha256", "-outdir", ".", "-in", f"{name}.csr", "-cert", f"{authority}.crt",
+                 "-keyfile", f"{authority}.key", "-startdate", begin, "-enddate", end,
+                 "-out", f"{name}.crt")
 
     def context(self, name=None, authority="ca"):
         """For a client that verifies the server, and presents the certificate `name` if given."""

@@ -198,8 +198,6 @@ def test_certificates_are_replaced_while_the_server_runs(server):
         ask(plain, use, "OK")
         shutil.copy(FILES["other.crt"], FILES["used.crt"])
         shutil.copy(FILES["other.key"], FILES["used.key"])
-        with tls(server) as client:
-            same(name_of_server(client), "server")
         ask(plain, use[:4], "OK")  # the same path again
         with tls(server) as client:
             same(name_of_server(client), "other")

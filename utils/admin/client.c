@@ -21,6 +21,12 @@ enum {
 
 const struct tool_option client_options[] = {
     {"-u", "URL", "redis[s]://[[USER:]PASSWORD@]HOST[:PORT]; default: 127.0.0.1:6379", false},
+    {"-h", "HOST", "this and the next five options replace a part of the URL", false},
+    {"-p", "PORT", "the port", false},
+    {"-a", "PASSWORD", "the password", false},
+    {"--pass", "PASSWORD", "the same as -a", false},
+    {"--user", "USER", "the user", false},
+    {"--tls", NULL, "use TLS, like rediss://", false},
     {"--timeout", "SECONDS", "give up after so long without a response; default: 30", false},
     {"--cacert", "FILE", "the authority of the server's certificate; default: the system's", false},
     {"--cacertdir", "DIR", "a directory of such authorities", false},
@@ -149,7 +155,7 @@ enum client_err client_call(struct client *client, const struct bytes *words, si
     if (client->reply.type == CLIENT_ERROR) {
         buf_append(error, client->reply.text);
         if (bytes_start_with(client->reply.text, BYTES_LITERAL("NOAUTH ")))
-            buf_append_string(error, " Put the password into REDISCLI_AUTH, or into -u");
+            buf_append_string(error, " Put the password into REDISCLI_AUTH, or give -a");
         return CLIENT_REFUSED;
     }
     error->size = error_size;
@@ -176,6 +182,36 @@ enum client_err client_call_text(struct client *client, const struct client_repl
 
 /* ---- the connection ---- */
 
+static void replace_by_option(struct buf *part, const struct tool *tool, const char *name)
+{
+    if (tool_option(tool, name) == NULL)
+        return;
+    buf_clear(part);
+    buf_append_string(part, tool_option(tool, name));
+}
+
+static bool replace_parts_of_url(struct url *url, const struct tool *tool, struct buf *error)
+{
+    const char *host = tool_option(tool, "-h"), *port = tool_option(tool, "-p");
+    uint64_t number = url->port;
+    if (port != NULL &&
+        (!number_parse_u64(bytes_of_string(port), &number) || number == 0 || number > UINT16_MAX)) {
+        buf_append_string(error,
+                          "-p must be a port from 1 to 65535; the option for a password is -a");
+        return false;
+    }
+    if (host != NULL && snprintf(url->host, sizeof(url->host), "%s", host) > MEMBERS_HOST_MAX) {
+        buf_printf(error, "-h may have at most %d characters", MEMBERS_HOST_MAX);
+        return false;
+    }
+    url->port = (uint16_t)number;
+    url->has_tls |= tool_option(tool, "--tls") != NULL;
+    replace_by_option(&url->user, tool, "--user");
+    replace_by_option(&url->password, tool, "--pass");
+    replace_by_option(&url->password, tool, "-a");
+    return true;
+}
+
 static bool read_options(struct client *client, const struct tool *tool, struct buf *error)
 {
     const char *url = tool_option(tool, "-u"), *timeout = tool_option(tool, "--timeout");
@@ -186,6 +222,8 @@ static bool read_options(struct client *client, const struct tool *tool, struct 
         buf_append_string(error, "-u must have the form redis[s]://[[USER:]PASSWORD@]HOST[:PORT]");
         return false;
     }
+    if (!replace_parts_of_url(&client->url, tool, error))
+        return false;
     if (timeout != NULL && (!number_parse_u64(bytes_of_string(timeout), &seconds) || seconds == 0 ||
                             seconds > TIMEOUT_MAX_S)) {
         buf_printf(error, "--timeout must be a number from 1 to %d", TIMEOUT_MAX_S);
@@ -200,7 +238,8 @@ static bool read_options(struct client *client, const struct tool *tool, struct 
     if (tool_option(tool, "--cacert") == NULL && tool_option(tool, "--cert") == NULL &&
         tool_option(tool, "--cacertdir") == NULL)
         return true;
-    buf_append_string(error, "certificates are used only if -u begins with rediss://");
+    buf_append_string(error,
+                      "certificates are used only with --tls, or if -u begins with rediss://");
     return false;
 }
 

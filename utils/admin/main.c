@@ -5,12 +5,13 @@
 #include "backup/commands.h"
 #include "base/codec/redis_version.h"
 #include "base/util/assert.h"
+#include "check.h"
 #include "inspect/inspect.h"
 #include "recover.h"
 #include "status.h"
 
 static const struct tool_command *const commands[] = {
-    &status_command,  &backup_command,  &verify_command,
+    &status_command,  &check_command,   &backup_command,  &verify_command,
     &restore_command, &recover_command, &inspect_command,
 };
 
@@ -26,14 +27,18 @@ static void print_help(FILE *to)
                       "  3  nothing was changed, because --force is missing\n");
 }
 
+/* As in redis-cli, options may precede the subcommand. It is then moved before them. */
 static enum tool_exit run(int argc, char **argv)
 {
-    const char *name = argc > 1 ? argv[1] : "";
-    for (size_t i = 0; i < COUNT_OF(commands); i++) {
-        if (strcmp(name, commands[i]->name) == 0)
-            return tool_run(commands[i], argc - 2, argv + 2);
+    int at = 1 + tool_count_leading_options(argc - 1, argv + 1);
+    const char *name = at < argc ? argv[at] : argc > 1 ? argv[1] : "";
+    for (size_t i = 0; at < argc && i < COUNT_OF(commands); i++) {
+        if (strcmp(name, commands[i]->name) != 0)
+            continue;
+        memmove((void *)(argv + 2), (void *)(argv + 1), (size_t)(at - 1) * sizeof(*argv));
+        return tool_run(commands[i], argc - 2, argv + 2);
     }
-    if (strcmp(name, "--help") == 0) {
+    if (strcmp(name, "--help") == 0 || (argc == 2 && strcmp(name, "-h") == 0)) {
         print_help(stdout);
         return TOOL_OK;
     }
@@ -41,7 +46,7 @@ static enum tool_exit run(int argc, char **argv)
         (void)printf("quoin-admin " QUOIN_VERSION "\n");
         return TOOL_OK;
     }
-    if (argc > 1)
+    if (at < argc)
         (void)fprintf(stderr, "quoin-admin: '%s' is not a subcommand\n", name);
     print_help(stderr);
     return TOOL_UNABLE;

@@ -47,6 +47,26 @@ static bool has_problem(const struct status *status)
 
 /* ---- output ---- */
 
+static void print_progress(const struct client_reply *health)
+{
+    const struct client_reply *snapshots = client_field(health, "snapshots");
+    const struct client_reply *import = client_field(health, "import");
+    for (size_t i = 0; i < snapshots->count; i++) {
+        const struct client_reply *one = &snapshots->elements[i];
+        (void)printf(
+            "snapshot of shard %" PRIu64 " for node %" PRIu64 ": %.1f of about %.1f MB in %" PRIu64
+            " s\n",
+            number_of(one, "shard"), number_of(one, "to"), (double)number_of(one, "bytes") / 1e6,
+            (double)number_of(one, "expected_bytes") / 1e6, number_of(one, "elapsed_ms") / 1000);
+    }
+    if (text_of(import, "source").size > 0)
+        (void)printf("import from %.*s: %.*s, link %.*s, %" PRIu64 " keys, offset %" PRIu64
+                     " of %" PRIu64 " received\n",
+                     TEXT(text_of(import, "source")), TEXT(text_of(import, "state")),
+                     TEXT(text_of(import, "link")), number_of(import, "keys"),
+                     number_of(import, "offset"), number_of(import, "read_offset"));
+}
+
 static void print_text(const struct status *status)
 {
     (void)printf("cluster %.*s, as node %" PRIu64 " sees it\n",
@@ -57,6 +77,7 @@ static void print_text(const struct status *status)
                      number_of(node, "node"), TEXT(text_of(node, "address")),
                      TEXT(text_of(node, "role")), number_of(node, "leads"), status->shards->count);
     }
+    print_progress(status->health);
     for (size_t i = 0; i < status->findings->count; i++) {
         const struct client_reply *finding = &status->findings->elements[i];
         if (is_shown(status, finding))
@@ -115,6 +136,32 @@ static void put_findings(struct json *json, const struct status *status)
     json_end(json, ']');
 }
 
+/* Copies the numbers and texts of a map. */
+static void put_map(struct json *json, const char *name, const struct client_reply *map)
+{
+    json_begin(json, name, '{');
+    for (size_t i = 0; i + 1 < map->count; i += 2) {
+        const struct client_reply *value = &map->elements[i + 1];
+        char field[32];
+        (void)snprintf(field, sizeof(field), "%.*s", TEXT(map->elements[i].text));
+        if (value->type == CLIENT_INTEGER)
+            json_number(json, field, (uint64_t)value->integer);
+        else if (value->type == CLIENT_STRING)
+            json_text(json, field, value->text);
+    }
+    json_end(json, '}');
+}
+
+static void put_progress(struct json *json, const struct client_reply *health)
+{
+    const struct client_reply *snapshots = client_field(health, "snapshots");
+    json_begin(json, "snapshots", '[');
+    for (size_t i = 0; i < snapshots->count; i++)
+        put_map(json, NULL, &snapshots->elements[i]);
+    json_end(json, ']');
+    put_map(json, "import", client_field(health, "import"));
+}
+
 static void print_json(const struct status *status)
 {
     struct json json = {.to = stdout};
@@ -129,6 +176,7 @@ static void print_json(const struct status *status)
     for (size_t i = 0; i < status->shards->count; i++)
         put_shard(&json, &status->shards->elements[i]);
     json_end(&json, ']');
+    put_progress(&json, status->health);
     put_findings(&json, status);
     json_boolean(&json, "is_healthy", !has_problem(status));
     json_end(&json, '}');

@@ -56,8 +56,8 @@ static void print_help(const struct tool_command *command)
     }
     if (command->connects)
         (void)printf(
-            "\nIf the URL has no password, the variable REDISCLI_AUTH is used. To name only\n"
-            "the user, write redis://USER:@HOST. rediss:// selects TLS.\n");
+            "\nOther users of this machine can read the arguments. So better put the password\n"
+            "into the variable REDISCLI_AUTH.\n");
 }
 
 /* ---- arguments ---- */
@@ -116,6 +116,19 @@ static bool parse_words(struct tool *tool, int count, char **words)
             return false;
     }
     return true;
+}
+
+int tool_count_leading_options(int count, char **words)
+{
+    static const struct tool_command connecting = {.connects = true};
+    int at = 0;
+    while (at < count) {
+        const struct tool_option *option = find_option(&connecting, bytes_of_string(words[at]));
+        if (option == NULL)
+            return at;
+        at += option->value != NULL ? 2 : 1;
+    }
+    return count;
 }
 
 /* Returns the name of a required argument that was not given, or NULL. */

@@ -59,6 +59,9 @@ struct tool {
 /* Parses the words after the name of the subcommand, and runs it or prints its help. */
 enum tool_exit tool_run(const struct tool_command *command, int count, char **words);
 
+/* Returns how many of the first words are options of a connection (client.h), with their values. */
+int tool_count_leading_options(int count, char **words);
+
 /* Returns the value of an option, which is valid until the process ends. Returns "" for an option
  * without a value, and NULL if the option was not given. */
 const char *tool_option(const struct tool *tool, const char *name);

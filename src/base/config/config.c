@@ -101,6 +101,13 @@ static bool find_name_at_position(size_t position, const char **name,
     return true;
 }
 
+const char *config_name_at(size_t position)
+{
+    size_t count = 0;
+    const struct config_directive *directives = config_directives(&count);
+    return position < count ? directives[position].name : NULL;
+}
+
 bool config_get_next(const struct config *config, const struct bytes *patterns,
                      size_t pattern_count, size_t *cursor, const char **name, struct buf *value)
 {

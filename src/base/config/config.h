@@ -233,6 +233,7 @@ struct config {
     int64_t flush_rows;
     int64_t flush_age_ms;
     int64_t archive_keep_s;
+    int64_t backup_age_max_s; /* 0: no backups are expected */
     uint64_t archive_max_size;
     uint64_t entry_max;
     struct config_amount disk_reserve; /* see config_disk_reserve */
@@ -343,6 +344,9 @@ enum {
 
 /* Appends the usage text, with the help and default of every directive. */
 void config_append_help(struct buf *out);
+
+/* Returns the name of a directive, which is never an alias; NULL after the last one. */
+const char *config_name_at(size_t position);
 
 /* CONFIG GET: finds the next directive at or after *cursor (initially 0) that matches one of the
  * patterns, and appends its value. Each directive is found once, in the order of the table. Redis

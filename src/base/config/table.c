@@ -447,6 +447,8 @@ static const struct config_directive table[] = {
         "age of the oldest unflushed row that starts a flush"),
     INT("archive-keep", CLUSTER, archive_keep_s, 0, 315360000, "172800",
         "seconds for which changes are kept for backups and CHANGES; 0: off"),
+    INT("backup-age-max", CLUSTER, backup_age_max_s, 0, 315360000, "93600",
+        "seconds after which the newest backup is overdue; 0: none is expected"),
     MEMORY("archive-max-size", NODE, archive_max_size, MB, 1024 * 1024 * GB, "10gb",
            "largest size of the files with these changes"),
     MEMORY("entry-max", FIXED, entry_max, MB, 960 * MB, "960mb",

@@ -23,7 +23,7 @@ enum metric_type {
     METRIC_TEXT,      /* a name or a state */
     METRIC_HUMAN,     /* repeats another row for people, such as a size as 1.50M */
     METRIC_FIXED,     /* never changes; exists because tools expect the field of Redis */
-    METRIC_HISTOGRAM, /* a struct histogram; only in SECTION_HISTOGRAMS */
+    METRIC_HISTOGRAM, /* a struct histogram; only in SECTION_SCRAPED */
 };
 
 enum metric_unit {
@@ -130,7 +130,7 @@ enum metric_section {
     SECTION_KEYSPACE,
     SECTION_QUEUES,
     SECTION_RAFT,
-    SECTION_HISTOGRAMS, /* not part of INFO, and not counted by SECTION_COUNT */
+    SECTION_SCRAPED, /* only in /metrics, and not counted by SECTION_COUNT */
 };
 enum { SECTION_COUNT = SECTION_RAFT + 1, METRIC_LABELS_MAX = 2, METRIC_TABLES_MAX = 96 };
 

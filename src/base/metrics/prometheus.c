@@ -341,7 +341,7 @@ void prometheus_write(const struct metrics *metrics, const struct metric_audienc
                       struct buf *out)
 {
     struct writer writer = {.out = out};
-    for (enum metric_section section = 0; section <= SECTION_HISTOGRAMS; section++)
+    for (enum metric_section section = 0; section <= SECTION_SCRAPED; section++)
         metrics_visit(metrics, section, audience, append_sample, &writer);
     end_table(&writer);
     if (writer.fixed.size > 0) {

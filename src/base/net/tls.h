@@ -66,6 +66,16 @@ MUST_USE struct tls *tls_new_for_clients(const struct tls_options *options, stru
 MUST_USE struct tls *tls_new_for_dialling(const struct tls_options *options, struct buf *error);
 void tls_free(struct tls *tls); /* NULL is legal; existing sessions are not affected */
 
+/* When an own certificate and all its authorities are valid, in seconds since 1970. */
+struct tls_validity {
+    int64_t begin_s, end_s;
+    int64_t life_s;  /* of the certificate that ends first */
+    bool is_trusted; /* An authority of the files has signed it. */
+};
+
+/* Returns all zero if the files cannot be loaded. Blocks on file I/O. */
+struct tls_validity tls_read_validity(const struct tls_files *files);
+
 /* Starts TLS on a connected conn on which no byte has been sent or received. Next, call
  * tls_handshake until it returns TLS_OK, then use conn_read and conn_write. conn_close ends the
  * session. */

@@ -81,6 +81,60 @@ static bool has_authority(const struct tls_files *files)
     return is_configured(files->ca_cert_file) || is_configured(files->ca_cert_dir);
 }
 
+/* ---- validity ---- */
+
+static int64_t seconds_of(const ASN1_TIME *time)
+{
+    struct tm parts;
+    return ASN1_TIME_to_tm(time, &parts) == 1 ? timegm(&parts) : 0;
+}
+
+/* The caller judges the times. Without them, OpenSSL might choose an expired twin of an authority.
+ */
+static int accept_any_time(int is_valid, X509_STORE_CTX *check)
+{
+    int code = X509_STORE_CTX_get_error(check);
+    return is_valid || code == X509_V_ERR_CERT_HAS_EXPIRED || code == X509_V_ERR_CERT_NOT_YET_VALID;
+}
+
+static struct tls_validity validity_of(SSL_CTX *context)
+{
+    STACK_OF(X509) *chain = NULL;
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    (void)SSL_CTX_get0_chain_certs(context, &chain);
+    int ok = X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(context),
+                                 SSL_CTX_get0_certificate(context), chain);
+    ASSERT(ok == 1);
+    X509_STORE_CTX_set_verify_cb(check, accept_any_time);
+    struct tls_validity validity = {.is_trusted = X509_verify_cert(check) == 1};
+    chain = X509_STORE_CTX_get0_chain(check);
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        int64_t begin_s = seconds_of(X509_get0_notBefore(sk_X509_value(chain, i)));
+        int64_t end_s = seconds_of(X509_get0_notAfter(sk_X509_value(chain, i)));
+        validity.begin_s = begin_s > validity.begin_s ? begin_s : validity.begin_s;
+        if (i == 0 || end_s < validity.end_s) {
+            validity.end_s = end_s;
+            validity.life_s = end_s - begin_s;
+        }
+    }
+    X509_STORE_CTX_free(check);
+    return validity;
+}
+
+struct tls_validity tls_read_validity(const struct tls_files *files)
+{
+    struct tls_validity validity = {0};
+    struct buf error = {0};
+    SSL_CTX *context = SSL_CTX_new(TLS_method());
+    ASSERT(context != NULL);
+    if (load_own_certificate(context, files, &error) && load_authorities(context, files, &error))
+        validity = validity_of(context);
+    SSL_CTX_free(context);
+    ERR_clear_error();
+    buf_free(&error);
+    return validity;
+}
+
 /* ---- contexts for nodes ---- */
 
 SSL_CTX *tls_context_new_for_nodes(const struct tls_files *files, struct buf *error)

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/util/mem.h"
+#include "ops/observe/fingerprints.h"
 #include "raft/health/health.h"
 
 #define TEXT(bytes) (int)(bytes).size, (bytes).size == 0 ? "" : (const char *)(bytes).data
@@ -100,6 +101,29 @@ static const struct kind FILES_DIFFER = {
     "files-differ", SEVERITY_WARNING, "clusters.md",
     "The values that keep most data are used. Restart the nodes with equal files, or send CONFIG "
     "SET."};
+static const struct kind SETTINGS_DIFFER = {
+    "settings-differ", SEVERITY_WARNING, "clusters.md",
+    "A failover would change what clients see. Give all nodes the same values, by CONFIG SET or in "
+    "their files."};
+static const struct kind USERS_DIFFER = {
+    "users-differ", SEVERITY_WARNING, "security.md",
+    "Give all nodes the same requirepass, sentinel-password, user lines and aclfile."};
+static const struct kind CERTIFICATE_ENDS = {
+    "certificate-expiring", SEVERITY_WARNING, "security.md",
+    "Replace the certificate, or its authority. The node loads new files by itself."};
+static const struct kind CERTIFICATE_REFUSED = {
+    "certificate-refused", SEVERITY_WARNING, "security.md",
+    "Its events have the reason. Correct the files before the node restarts."};
+static const struct kind IMPORT_STUCK = {
+    "import-stuck", SEVERITY_WARNING, "migration.md",
+    "The data are out of date, so do not switch over. Look for a pause, a full disk or a long "
+    "script, here and on the master."};
+static const struct kind BACKUP_OVERDUE = {
+    "backup-overdue", SEVERITY_WARNING, "backup.md",
+    "Check the job that runs quoin-admin backup, or change backup-age-max."};
+static const struct kind NO_BACKUP = {
+    "no-backup", SEVERITY_NOTE, "backup.md",
+    "Replicas do not undo a mistake. Run quoin-admin backup regularly, or set backup-age-max 0."};
 static const struct kind CLOCK_JUMP = {
     "clock-jump", SEVERITY_WARNING, "clocks.md",
     "Correct its clock. If the clock is right, wait, or send it CONFIG SET clock-jump-max 0, and "
@@ -410,6 +434,34 @@ static void judge_clock(struct judge *judge, const struct survey_node *node)
             info->clock_skew_ms / 1000);
 }
 
+static void judge_certificate(struct judge *judge, const struct survey_node *node)
+{
+    const struct node_info *info = &node->info;
+    uint64_t end_s = info->tls_certificate_expiry_time, now_s = judge->survey->now_s;
+    if (bytes_is_word(info->tls_certificate, "expired"))
+        add(judge, &CERTIFICATE_ENDS, node, "has a certificate that has expired")->severity =
+            SEVERITY_CRITICAL;
+    else if (bytes_is_word(info->tls_certificate, "expiring"))
+        add(judge, &CERTIFICATE_ENDS, node, "has a certificate that expires in %" PRIu64 " hours",
+            end_s > now_s ? (end_s - now_s) / 3600 : 0);
+    if (info->tls_files_refused != 0)
+        add(judge, &CERTIFICATE_REFUSED, node, "cannot use its changed files of TLS");
+}
+
+static void compare_with_self(struct judge *judge, const struct survey_node *node)
+{
+    const struct survey_node *self = judge->survey->self;
+    struct buf names = {0};
+    if (fingerprints_differ_in_users(&self->info, &node->info))
+        add(judge, &USERS_DIFFER, node, "has other passwords or users than node %" PRIu64,
+            id_of(self));
+    fingerprints_append_different_settings(&self->info, &node->info, &names);
+    if (names.size > 0)
+        add(judge, &SETTINGS_DIFFER, node, "differs from node %" PRIu64 " in %.*s", id_of(self),
+            TEXT(names));
+    buf_free(&names);
+}
+
 static void judge_node(struct judge *judge, const struct survey_node *node)
 {
     bool is_self = node == judge->survey->self, is_outsider = is_self && is_outside(judge->survey);
@@ -441,6 +493,8 @@ static void judge_node(struct judge *judge, const struct survey_node *node)
     judge_health_level(judge, node, rows.count > 0);
     judge_files(judge, node);
     judge_clock(judge, node);
+    judge_certificate(judge, node);
+    compare_with_self(judge, node);
 }
 
 /* ---- the cluster ---- */
@@ -479,6 +533,19 @@ static void judge_versions(struct judge *judge)
     }
 }
 
+static void judge_backup(struct judge *judge)
+{
+    const struct survey *survey = judge->survey;
+    uint64_t time_s = survey->self->info.backup_last_time;
+    if (survey->backup_age_max_s == 0 || survey->self->info.memory_only != 0 || is_outside(survey))
+        return;
+    if (time_s == 0)
+        add(judge, &NO_BACKUP, NULL, "the cluster has no backup");
+    else if (time_s + survey->backup_age_max_s < survey->now_s)
+        add(judge, &BACKUP_OVERDUE, NULL, "the newest backup is %.1f hours old",
+            (double)(survey->now_s - time_s) / 3600);
+}
+
 static void judge_cluster(struct judge *judge)
 {
     const struct survey *survey = judge->survey;
@@ -495,6 +562,10 @@ static void judge_cluster(struct judge *judge)
     if (survey->import.problem[0] != 0)
         add(judge, &IMPORT_INTERRUPTED, NULL, "the import from Redis is interrupted: %s",
             survey->import.problem);
+    else if (survey->import_pause_s > survey->import_pause_max_s)
+        add(judge, &IMPORT_STUCK, NULL,
+            "the import from Redis has not advanced for %" PRIu64 " seconds",
+            survey->import_pause_s);
     bool is_maxmemory = info->maxdata == 0 && info->memory_only != 0;
     uint64_t data_max = is_maxmemory ? info->maxmemory : info->maxdata;
     if (data_max > 0 && info->data_size >= data_max &&
@@ -514,6 +585,7 @@ static void judge_cluster(struct judge *judge)
             info->log_time_ahead_ms / 1000);
     if (!is_outside(survey))
         judge_fault_tolerance(judge);
+    judge_backup(judge);
     judge_versions(judge);
 }
 

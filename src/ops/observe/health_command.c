@@ -197,26 +197,12 @@ static void finish_survey(void *context, const struct query *query, struct reply
 {
     const struct observe *observe = context;
     struct buf own_info = {0};
-    node_info_append(observe->metrics, &own_info);
+    node_info_append(observe->metrics, observe->sessions, &own_info);
     struct survey *survey = survey_new(&observe->cluster, query, buf_bytes(&own_info));
     reply_survey(reply, &observe->cluster, survey);
     survey_free(survey);
     buf_free(&own_info);
 }
-
-/* A member that is down is not queried, so that the reply does not wait for it. */
-static void query_members(const struct cluster_state *cluster, struct query *query)
-{
-    static const uint8_t question = QUESTION_INFO;
-    struct member_state members[MEMBER_STATES_MAX];
-    size_t count = raft_describe_members(cluster, members);
-    for (size_t i = 0; i < count; i++) {
-        if (members[i].member.node != cluster->identity->node_id && survey_can_reach(&members[i]))
-            query_send(query, members[i].member.node, bytes_of(&question, sizeof(question)));
-    }
-}
-
-_Static_assert((int)MEMBER_STATES_MAX <= (int)RPC_NODES_MAX, "one query reaches all members");
 
 void observe_health_command(struct call *c)
 {
@@ -227,6 +213,6 @@ void observe_health_command(struct call *c)
     }
     struct query *query = query_new(&observe->queries);
     if (c->argc == 2)
-        query_members(&observe->cluster, query);
+        survey_query_members(&observe->cluster, query);
     query_wait(query, c, finish_survey);
 }

@@ -58,7 +58,7 @@ static const char *const INPUT_NAMES[INPUT_COUNT] = {
     [INPUT_DISK_FREE] = "disk_free",
 };
 static const enum metric_section SECTIONS[] = {SECTION_CLIENTS, SECTION_MEMORY, SECTION_PERSISTENCE,
-                                               SECTION_STATS, SECTION_HISTOGRAMS};
+                                               SECTION_STATS, SECTION_SCRAPED};
 
 enum formula {
     FORMULA_GAUGE,      /* `input` at the end of the interval */

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "ops/cluster/cluster_state.h"
+#include "ops/observe/finding_metrics.h"
 #include "raft/rpc/queries.h"
 
 /* The first byte of a question to another node. The numbers are part of the format. */
@@ -11,8 +12,10 @@ struct observe {
     struct cluster_state cluster;
     const struct metrics *metrics;
     struct requests *requests;
+    const struct sessions *sessions;
     uint64_t started_ms; /* the Unix time at which the process has started */
     struct events *events;
     struct history *history;
     struct queries queries;
+    struct finding_metrics finding_metrics;
 };

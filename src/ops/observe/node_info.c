@@ -3,8 +3,10 @@
 #include "base/metrics/info.h"
 #include "base/util/mem.h"
 #include "base/util/number.h"
+#include "ops/observe/fingerprints.h"
 
-void node_info_append(const struct metrics *metrics, struct buf *out)
+void node_info_append(const struct metrics *metrics, const struct sessions *sessions,
+                      struct buf *out)
 {
     static const enum metric_section sections[] = {
         SECTION_SERVER, SECTION_CLIENTS,  SECTION_MEMORY, SECTION_PERSISTENCE,
@@ -12,6 +14,7 @@ void node_info_append(const struct metrics *metrics, struct buf *out)
     };
     for (size_t i = 0; i < COUNT_OF(sections); i++)
         metrics_append_section(metrics, sections[i], NULL, NULL, out);
+    fingerprints_append(sessions, out);
 }
 
 void node_info_append_brief(const struct metrics *metrics, struct buf *out)
@@ -67,6 +70,12 @@ static const struct field NODE_FIELDS[] = {
     FIELD(node_info, archive_files_dropped),
     FIELD(node_info, backup_last_time),
     FIELD(node_info, backups_in_progress),
+    FIELD(node_info, tls_certificate),
+    FIELD(node_info, tls_certificate_expiry_time),
+    FIELD(node_info, tls_files_refused),
+    FIELD(node_info, stored_users),
+    FIELD(node_info, users),
+    FIELD(node_info, users_other),
     {0},
 };
 
@@ -156,6 +165,8 @@ static void parse_line(struct node_info *info, struct bytes name, struct bytes v
     } else if (parse_label(name, "db", &number)) {
         set_fields(DATABASE_FIELDS, &database, value);
         info->keys += database.keys;
+    } else if (bytes_is_word(name, "settings")) {
+        info->settings = value;
     } else {
         set_field(NODE_FIELDS, info, name, value);
     }

@@ -8,6 +8,7 @@
 enum { NODE_INFO_TEXT_MAX = 255 }; /* a longer value is cut */
 
 struct metrics;
+struct sessions;
 
 /* The fields of these structs have the meaning of the metrics with the same names. A missing or
  * malformed field is 0 or empty. */
@@ -32,7 +33,10 @@ struct shard_info {
 struct node_info {
     struct bytes quoin_version, sick, appendfsync, weakest_appendfsync, maxmemory_policy;
     struct bytes rdb_last_bgsave_status, archive_state, cluster_version, upgrade_state, users_state;
-    struct bytes conflicting_directive;
+    struct bytes conflicting_directive, tls_certificate;
+    uint64_t tls_certificate_expiry_time, tls_files_refused;
+    struct bytes settings; /* This and the next three are fingerprints (fingerprints.h). */
+    uint64_t stored_users, users, users_other;
     uint64_t uptime_in_seconds, connected_clients, instantaneous_ops_per_sec;
     uint64_t used_memory, maxmemory, data_size, maxdata, memory_only;
     uint64_t disk_free, disk_reserve, writes_refused, has_majority, loading, rival_node;
@@ -44,7 +48,8 @@ struct node_info {
 };
 
 /* Appends the text that describes this node. */
-void node_info_append(const struct metrics *metrics, struct buf *out);
+void node_info_append(const struct metrics *metrics, const struct sessions *sessions,
+                      struct buf *out);
 /* Appends only what decides whether the node is ready. This does not visit the clients. */
 void node_info_append_brief(const struct metrics *metrics, struct buf *out);
 

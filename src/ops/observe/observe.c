@@ -22,6 +22,7 @@ void observe_free(struct observe *observe)
 {
     if (observe == NULL)
         return;
+    finding_metrics_fini(&observe->finding_metrics);
     queries_fini(&observe->queries);
     history_free(observe->history);
     events_free(observe->events);
@@ -41,7 +42,7 @@ static bool serve_question(void *context, struct bytes question, struct buf *out
         return node_command_serve(observe->requests, question, out);
     if (question.data[0] != QUESTION_INFO)
         return false;
-    node_info_append(observe->metrics, out);
+    node_info_append(observe->metrics, observe->sessions, out);
     return true;
 }
 
@@ -50,10 +51,11 @@ void observe_open(struct observe *observe, const struct observe_options *options
     observe->cluster = *options->cluster;
     observe->metrics = options->metrics;
     observe->requests = server_requests(options->server);
+    observe->sessions = observe->requests->sessions;
+    finding_metrics_add(&observe->finding_metrics, options->metrics);
     const struct turn_time *now = observe->cluster.now;
     observe->started_ms = (now->wall_us - (now->boot_us - observe->cluster.start_us)) / 1000;
-    observe->history =
-        history_new(options->metrics, observe->requests->sessions->stats, observe_commands);
+    observe->history = history_new(options->metrics, observe->sessions->stats, observe_commands);
     /* The answers are deferred, because messages are received before the node has applied new
      * catalog entries and has checked whether its users are stale. */
     struct query_kind kind = {
@@ -65,6 +67,7 @@ void observe_update(struct observe *observe)
 {
     history_update(observe->history, *observe->cluster.now);
     queries_serve(&observe->queries);
+    finding_metrics_update(observe);
 }
 
 void observe_explain_unreadiness(const struct observe *observe, struct buf *out)

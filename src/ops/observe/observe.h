@@ -26,7 +26,7 @@ void observe_keep_events(struct observe *observe, struct log *log);
 struct observe_options {
     const struct cluster_state *cluster;
     struct server *server;
-    const struct metrics *metrics;
+    struct metrics *metrics;
     struct rpc *rpc; /* NULL: there are no other nodes */
 };
 

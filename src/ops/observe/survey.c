@@ -2,13 +2,44 @@
 
 #include "base/util/mem.h"
 #include "exec/catalog/upstream_entries.h"
-#include "raft/rpc/queries.h"
+#include "ops/observe/internal.h"
 
 enum { SILENT_MS = 2000 }; /* a member without a message for this long is down */
 
-bool survey_can_reach(const struct member_state *member)
+static bool survey_can_reach(const struct member_state *member)
 {
     return member->is_linked && member->silent_ms >= 0 && member->silent_ms < SILENT_MS;
+}
+
+/* A member that is down is not queried, so that the reply does not wait for it. */
+void survey_query_members(const struct cluster_state *cluster, struct query *query)
+{
+    static const uint8_t question = QUESTION_INFO;
+    struct member_state members[MEMBER_STATES_MAX];
+    size_t count = raft_describe_members(cluster, members);
+    for (size_t i = 0; i < count; i++) {
+        if (members[i].member.node != cluster->identity->node_id && survey_can_reach(&members[i]))
+            query_send(query, members[i].member.node, bytes_of(&question, sizeof(question)));
+    }
+}
+
+_Static_assert((int)MEMBER_STATES_MAX <= (int)RPC_NODES_MAX, "one query reaches all members");
+
+/* A master sends PING regularly, so each shard advances even without writes. */
+static uint64_t find_import_pause_s(const struct cluster_state *cluster)
+{
+    struct upstream_target target;
+    uint64_t oldest_us = cluster->now->wall_us;
+    following_get_target(cluster->exec, &target);
+    for (uint32_t id = 0; target.kind == UPSTREAM_SERVER && id < cluster->replicas->shard_count;
+         id++) {
+        struct upstream_position position;
+        following_get_position(cluster->exec, id, &position);
+        if (position.mode == UPSTREAM_FOLLOWING && position.epoch == target.epoch &&
+            position.time_us < oldest_us)
+            oldest_us = position.time_us;
+    }
+    return (cluster->now->wall_us - oldest_us) / 1000000;
 }
 
 static void describe_other_node(struct survey_node *node, const struct query *query,
@@ -49,6 +80,10 @@ struct survey *survey_new(const struct cluster_state *cluster, const struct quer
     node_info_parse(&self->info, own_info, cluster->replicas->shard_count);
     survey->self = self;
     following_get_position(cluster->exec, 0, &survey->import);
+    survey->import_pause_s = find_import_pause_s(cluster);
+    survey->import_pause_max_s = (uint64_t)cluster->config->repl_timeout_s;
+    survey->backup_age_max_s = (uint64_t)cluster->config->backup_age_max_s;
+    survey->now_s = cluster->now->wall_us / 1000000;
     return survey;
 }
 

@@ -24,7 +24,10 @@ struct survey {
     /* One of `nodes`, which is up. It has the role "outside" if it is not a member. */
     const struct survey_node *self;
     bool is_member;
-    struct upstream_position import; /* of the first shard */
+    struct upstream_position import;             /* of the first shard */
+    uint64_t import_pause_s, import_pause_max_s; /* for how long a shard has not advanced */
+    uint64_t backup_age_max_s;                   /* 0: no backups are expected */
+    uint64_t now_s;                              /* since 1970 */
 };
 
 struct query;
@@ -35,7 +38,7 @@ struct survey *survey_new(const struct cluster_state *cluster, const struct quer
                           struct bytes own_info);
 void survey_free(struct survey *survey);
 
-bool survey_can_reach(const struct member_state *member); /* false: its state is SURVEY_DOWN */
+void survey_query_members(const struct cluster_state *cluster, struct query *query);
 
 /* Returns the node that has described itself as the leader of the shard in the highest known term,
  * or NULL. */

@@ -38,4 +38,4 @@ static void collect(void *wal, struct metric_output *out)
 const struct metric_table wal_metrics = {
     .section = SECTION_PERSISTENCE, .rows = rows, .collect = collect};
 const struct metric_table wal_histograms = {
-    .section = SECTION_HISTOGRAMS, .rows = histogram_rows, .collect = collect};
+    .section = SECTION_SCRAPED, .rows = histogram_rows, .collect = collect};

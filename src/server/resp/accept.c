@@ -231,6 +231,7 @@ void acceptor_receive(struct acceptor *acceptor, struct net_events events)
     }
     if (has_reports)
         connections_handle_reports(acceptor->connections);
+    certificate_watch_continue(acceptor);
     handshakes_continue(acceptor);
     connections_close_marked(acceptor->connections);
     for (size_t i = 0; i < ready_count; i++) {

@@ -4,6 +4,7 @@
 
 #include "base/net/listener.h"
 #include "base/net/tls.h"
+#include "server/resp/certificate_watch.h"
 #include "server/resp/connection.h"
 #include "server/resp/handshakes.h"
 #include "server/session/server_owner.h"
@@ -19,6 +20,7 @@ struct acceptor {
     const struct side_port *sentinel_port; /* NULL: there is none */
     bool is_listening;
     struct tls *tls; /* certificates and settings of both ports with TLS; NULL: none was set */
+    struct certificate_watch certificates;
     struct handshakes handshakes;
     uint64_t stopping_us; /* the first acceptor_stop_clients, in microseconds since boot; 0: none */
 };

@@ -53,6 +53,7 @@ bool tls_settings_load(struct acceptor *acceptor, bool with_links, struct buf *e
 {
     struct tls *tls = NULL;
     const struct config *config = acceptor->sessions->config;
+    struct certificate_watch watch = certificate_watch_begin(config);
     if (config->tls_port != 0 || (config->sentinel_port != 0 && config->sentinel_tls)) {
         struct tls_options options = tls_settings_for_clients(config);
         tls = tls_new_for_clients(&options, error);
@@ -70,5 +71,6 @@ bool tls_settings_load(struct acceptor *acceptor, bool with_links, struct buf *e
         tls_free(acceptor->tls);
         acceptor->tls = tls;
     }
+    acceptor->certificates = watch;
     return true;
 }

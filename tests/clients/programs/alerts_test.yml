@@ -210,14 +210,17 @@ tests:
           - {labels: '{alertname="QuoinSaveFailed", job="quoin", instance="a"}', value: 1}
           - {labels: '{alertname="QuoinArchiveFailing", job="quoin", instance="a"}', value: 1}
 
-  - name: an old backup, a recent one, and none
+  - name: findings of each severity, and one with a rule of its own
     interval: 5m
     input_series:
-      - {series: 'quoin_backup_last_time_seconds{job="quoin", instance="a"}', values: 1+0x330}
-      - {series: 'quoin_backup_last_time_seconds{job="quoin2", instance="c"}', values: 1+300x330}
-      - {series: 'quoin_backup_last_time_seconds{job="quoin3", instance="d"}', values: 0+0x330}
+      - {series: 'quoin_finding_severity{job="quoin", code="loading"}', values: 2+0x330}
+      - {series: 'quoin_finding_severity{job="quoin", code="backup-overdue"}', values: 1+0x330}
+      - {series: 'quoin_finding_severity{job="quoin", code="node-sick"}', values: 1+0x330}
+      - {series: 'quoin_finding_severity{job="quoin", code="few-voters"}', values: 0+0x330}
     promql_expr_test:
-      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
-        eval_time: 26h10m
+      - expr: count by (alertname, code) (ALERTS{alertstate="firing"})
+        eval_time: 25h
         exp_samples:
-          - {labels: '{alertname="QuoinBackupOld", job="quoin"}', value: 1}
+          - {labels: '{alertname="QuoinCriticalFinding", code="loading"}', value: 1}
+          - {labels: '{alertname="QuoinFinding", code="backup-overdue"}', value: 1}
+          - {labels: '{alertname="QuoinNote", code="few-voters"}', value: 1}

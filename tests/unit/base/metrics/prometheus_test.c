@@ -137,7 +137,7 @@ static void a_histogram_is_cumulative_and_not_part_of_info(void **state)
 {
     static const struct metric rows[] = {
         {"wait", METRIC_HISTOGRAM, UNIT_MICROSECONDS, AT(histogram), "A wait."}, {0}};
-    static const struct metric_table table = {.section = SECTION_HISTOGRAMS, .rows = rows};
+    static const struct metric_table table = {.section = SECTION_SCRAPED, .rows = rows};
     static const uint64_t durations[] = {0, 3, 4, 7, 8, 16777215, 16777216, 1000000000000};
     struct values values = {0};
     (void)state;

@@ -52,7 +52,7 @@ static const struct metric commit_rows[] = {
 static int open_past(void **state)
 {
     static const struct metric_table table = {.section = SECTION_STATS, .rows = stats_metric_rows};
-    static const struct metric_table commits = {.section = SECTION_HISTOGRAMS, .rows = commit_rows};
+    static const struct metric_table commits = {.section = SECTION_SCRAPED, .rows = commit_rows};
     struct past *p = *state = test_calloc(1, sizeof(*p));
     stats_init(&p->stats);
     p->metrics = metrics_new();
