@@ -558,6 +558,7 @@ static bool open_server(struct node *node, struct buf *error)
     };
     server_open(node->server, &options);
     if (!server_load_users(node->server, node->options.acl_text, error) ||
+        !server_open_audit_log(node->server, error) ||
         !server_load_certificates(node->server, error))
         return false;
     node_doubt_users(node);

@@ -11,6 +11,7 @@
 #include "server/commands/settings.h"
 #include "server/gateway/gateway_session.h"
 #include "server/internal/internal_client.h"
+#include "server/access/audit.h"
 #include "server/metrics.h"
 #include "server/proxy/proxy.h"
 #include "server/request/outbox.h"
@@ -100,6 +101,7 @@ void server_open(struct server *server, const struct server_options *options)
                   &server->stats);
     sessions->users.self = (struct acl_loader){options->store_id, options->start_id};
     users_apply_requirepass(&sessions->users);
+    sessions->audit = audit_new(sessions, options->node_id);
     pubsub_init(&server->pubsub, sessions, options->rpc, options->seed);
     tracking_init(&server->tracking, sessions, ~options->seed);
     monitors_init(&server->monitors, sessions);
@@ -151,6 +153,7 @@ void server_free(struct server *server)
         requests_fini(&server->requests);
         tracking_fini(&server->tracking);
         pubsub_fini(&server->pubsub);
+        audit_free(server->sessions.audit);
         sessions_fini(&server->sessions);
         command_logs_fini(&server->logs);
         stats_fini(&server->stats);
@@ -162,6 +165,11 @@ bool server_load_users(struct server *server, struct buf *acl_text, struct buf *
 {
     ASSERT(server->sessions.count == 0);
     return users_create_configured(&server->sessions.users, acl_text, error);
+}
+
+bool server_open_audit_log(struct server *server, struct buf *error)
+{
+    return audit_open_file(server->sessions.audit, error);
 }
 
 bool server_load_certificates(struct server *server, struct buf *error)
@@ -207,6 +215,7 @@ void server_add_metrics(struct server *server, struct metrics *metrics)
 {
     server_metrics_add(metrics, &server->connections);
     settings_add_metrics(server->settings, metrics);
+    audit_add_metrics(server->sessions.audit, metrics);
     certificate_watch_add_metrics(&server->acceptor, metrics);
 }
 

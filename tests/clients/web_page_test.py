@@ -168,10 +168,14 @@ def test_a_follower_shows_all_nodes_shards_and_elections():
             wait_for(lambda: [text.split()[0] for text in tab.texts(row)] == [
                 "Leader" if number == nodes.leader(shard) else "Follows" for number in (1, 2, 3)],
                 SECONDS, f"the replicas of shard {shard}")
+        same(nodes.ask_leader("ACL", "DELUSER", "<b>ü</b>"), 0)
         go(tab, "events")
         tab.fill("input[type=search]", "leader")
-        tab.wait("new Set(all('tbody td:nth-child(2)').map((td) => td.textContent)).size === 3")
-        assert all("leader" in text.lower() for text in tab.texts("tbody td:last-child"))
+        cells = ".stack > :first-child tbody td"
+        tab.wait(f"new Set(all('{cells}:nth-child(2)').map((td) => td.textContent)).size === 3")
+        assert all("leader" in text.lower() for text in tab.texts(f"{cells}:last-child"))
+        wait_for(lambda: "ACL DELUSER <b>ü</b>" in tab.texts(".stack > :last-child td"), SECONDS,
+                 "the audit log")
 
 
 def test_clients_and_slow_commands_of_all_nodes_are_listed():

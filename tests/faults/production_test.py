@@ -40,7 +40,7 @@ def test_other_passwords_and_settings_of_a_node_are_found_and_scraped():
             wait_for_end(nodes[1], "users-differ")
             ask(client, "CONFIG SET requirepass forgotten", "OK")
             same(wait_for_finding(nodes[1], "users-differ", 2)["verdict"], "warning")
-            series = 'quoin_finding_severity{code="users-differ",node="2"}'
+            series = ("quoin_finding_severity", ("code", "users-differ"), ("node", "2"))
             wait_for(lambda: scrape(nodes[1]).get(series) == 1, PATIENCE, "the metric")
             ask(client, ("CONFIG", "SET", "requirepass", ""), "OK")
         wait_for_end(nodes[1], "users-differ")
@@ -146,10 +146,11 @@ def test_check_names_each_risk_until_it_is_removed_or_skipped(files):
                 enable_debug_command="yes") as server:
         same(failed_items("-p", server.port),
              ["hosts", "durability", "eviction", "backup", "passwords", "client-tls", "node-tls",
-              "debug", "metrics"])
+              "debug", "audit", "metrics"])
         assert "none of the items" in admin("check", "--skip", "host", code=2).stderr
     with Server(appendfsync="always", enable_debug_command="no", tls_cluster="yes",
                 http_port=free_port(), http_tls="yes", tls_auth_clients="no",
+                audit_log=files["audit"],
                 **with_tls(files)) as server, server.client() as client:
         ask(client, "CONFIG SET requirepass word port 0", "OK")
         way = ("-h", "127.0.0.1", "-p", server.directives["tls-port"], "-a", "word", "--tls",

@@ -131,6 +131,8 @@ static const struct item {
      contains, "yes", "Set tls-cluster yes on all nodes.", "security.md"},
     {"debug", "remote clients cannot use DEBUG", "CONFIG GET enable-debug-command", lacks, "yes",
      "Set enable-debug-command no.", "security.md"},
+    {"audit", "the audit log has a file", "CONFIG GET audit-log", lacks, "", "Set audit-log.",
+     "audit.md"},
     {"metrics", "Prometheus can scrape the node", "CONFIG GET http-port", lacks, "0",
      "Set http-port, and install the alert rules.", "prometheus.md"},
 };

@@ -101,6 +101,24 @@ static bool find_name_at_position(size_t position, const char **name,
     return true;
 }
 
+bool config_is_secret(struct bytes name)
+{
+    static const char *const names[] = {
+        "requirepass",    "sentinel-password",   "masterauth",        "masteruser",
+        "primaryauth",    "primaryuser",         "tls-key-file-pass", "tls-client-key-file-pass",
+        "cluster-secret", "cluster-secret-other"};
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        if (bytes_is_word(name, names[i]))
+            return true;
+    }
+    return false;
+}
+
+bool config_is_directive(struct bytes name)
+{
+    return config_find_directive(name) != NULL;
+}
+
 const char *config_name_at(size_t position)
 {
     size_t count = 0;

@@ -201,6 +201,7 @@ struct config {
     char *dir;
     bool daemonize;
     char *pidfile;
+    char *audit_log;          /* "": none */
     char *logfile;            /* "": standard error */
     int loglevel;             /* enum log_level */
     int log_format;           /* enum log_format */
@@ -344,6 +345,9 @@ enum {
 
 /* Appends the usage text, with the help and default of every directive. */
 void config_append_help(struct buf *out);
+
+bool config_is_directive(struct bytes name); /* one with an effect, or its alias */
+bool config_is_secret(struct bytes name);    /* No log may have the value of this directive. */
 
 /* Returns the name of a directive, which is never an alias; NULL after the last one. */
 const char *config_name_at(size_t position);

@@ -398,6 +398,8 @@ static const struct config_directive table[] = {
     STRING("dir", FIXED, dir, "./data", "data directory"),
     BOOL("daemonize", FIXED, daemonize, "no", "run in the background"),
     STRING("pidfile", FIXED, pidfile, "", "file for the process id; empty: none"),
+    STRING("audit-log", FIXED, audit_log, "",
+           "file that records who has changed what; empty: none"),
     STRING("logfile", FIXED, logfile, "", "log file; empty: standard error"),
     CHOICE("loglevel", NODE, loglevel, loglevel_choices, "notice", "lowest level that is logged"),
     CHOICE("log-format", NODE, log_format, log_format_choices, "legacy", "form of the log lines"),

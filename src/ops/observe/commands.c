@@ -8,6 +8,8 @@
 #include "ops/observe/key_commands.h"
 #include "ops/observe/node_command.h"
 #include "ops/observe/reply_fields.h"
+#include "server/access/audit.h"
+#include "server/session/session.h"
 
 /* Parses [SINCE number] after the subcommand. Otherwise replies an error and returns false. */
 static bool parse_since(struct call *c, int64_t *since)
@@ -31,6 +33,24 @@ static void observe_events(struct call *c)
     field_number(&c->reply, "node", observe->cluster.identity->node_id);
     field_number(&c->reply, "started", observe->started_ms);
     events_reply_fields(observe->events, (uint64_t)since, &c->reply);
+}
+
+static void observe_audit(struct call *c)
+{
+    const struct observe *observe = call_context(c);
+    int64_t since;
+    if (!parse_since(c, &since))
+        return;
+    uint64_t last = audit_last_id(observe->sessions->audit);
+    uint64_t count = (uint64_t)since < last ? last - (uint64_t)since : 0;
+    count = count < AUDIT_LINES_KEPT ? count : AUDIT_LINES_KEPT;
+    reply_map(&c->reply, 3);
+    field_number(&c->reply, "started", observe->started_ms);
+    field_number(&c->reply, "last", last);
+    reply_bulk_string(&c->reply, "lines");
+    reply_array(&c->reply, count);
+    for (uint64_t id = last - count + 1; id <= last; id++)
+        reply_bulk(&c->reply, audit_line(observe->sessions->audit, id));
 }
 
 static void observe_history(struct call *c)
@@ -59,6 +79,8 @@ static void observe_help(struct call *c)
         "    import and last backup. With LOCAL, no other node is queried.",
         "EVENTS [SINCE <id>]",
         "    Return the recent events of this node, such as elections.",
+        "AUDIT [SINCE <id>]",
+        "    Return the recent lines of the audit log of this node.",
         "HISTORY [SINCE <unix-time-milliseconds>]",
         "    Return throughput, latency, memory and disk of this node in the last hour.",
         "HOTKEYS",
@@ -95,6 +117,9 @@ static const char *const varying_tips[] = {"nondeterministic_output", NULL};
     .flags = CMD_ADMIN | CMD_LOADING | CMD_STALE | CMD_NOSCRIPT | CMD_NO_MULTI
 
 static const struct command observe_subcommands[] = {
+    {KEYS_ROW("audit", -2, observe_audit), .syntax = "[SINCE id:integer]",
+     .complexity = "O(N) where N is the number of lines returned",
+     .summary = "Returns the recent lines of the audit log of this node."},
     {KEYS_ROW("bigkeys", 2, observe_bigkeys_command), .complexity = "O(1)",
      .summary = "Returns the biggest keys, which a search in the background finds."},
     {KEYS_ROW("conflicts", 2, observe_conflicts_command), .complexity = "O(1)",

@@ -44,6 +44,7 @@ static const struct {
     {"Sentinel: ", LOG_LEVEL_NOTICE},
     {"Health: ", LOG_LEVEL_NOTICE},
     {"ACL: ", LOG_LEVEL_NOTICE},
+    {"Audit log: ", LOG_LEVEL_NOTICE},
     {"TLS: ", LOG_LEVEL_NOTICE},
     {"Disk space: ", LOG_LEVEL_NOTICE},
     {"Write-ahead log: ", LOG_LEVEL_NOTICE},

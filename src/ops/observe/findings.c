@@ -140,6 +140,9 @@ static const struct kind SAVE_FAILED = {
 static const struct kind ARCHIVE_FAILING = {
     "archive-failing", SEVERITY_WARNING, "changes.md",
     "Check its disk. Until then, take backups and read changes from another node."};
+static const struct kind AUDIT_FAILING = {
+    "audit-failing", SEVERITY_WARNING, "audit.md",
+    "Its events have the reason. Save the missing lines with OBSERVE AUDIT."};
 static const struct kind ARCHIVE_GAP = {
     "archive-gap", SEVERITY_NOTE, "changes.md",
     "Readers that need these changes must use another node. If files were deleted early, raise "
@@ -405,6 +408,8 @@ static void judge_files(struct judge *judge, const struct survey_node *node)
             "lacks changes in its archive (since its start: %" PRIu64 " gaps, %" PRIu64
             " files deleted early)",
             info->archive_gaps, info->archive_files_dropped);
+    if (info->audit_log_failing != 0)
+        add(judge, &AUDIT_FAILING, node, "could not write the last line of its audit log");
     if (info->memory_only != 0)
         add(judge, &MEMORY_ONLY, node, "keeps its data only in memory");
 }

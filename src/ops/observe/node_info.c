@@ -73,6 +73,7 @@ static const struct field NODE_FIELDS[] = {
     FIELD(node_info, tls_certificate),
     FIELD(node_info, tls_certificate_expiry_time),
     FIELD(node_info, tls_files_refused),
+    FIELD(node_info, audit_log_failing),
     FIELD(node_info, stored_users),
     FIELD(node_info, users),
     FIELD(node_info, users_other),

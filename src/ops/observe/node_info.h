@@ -34,7 +34,7 @@ struct node_info {
     struct bytes quoin_version, sick, appendfsync, weakest_appendfsync, maxmemory_policy;
     struct bytes rdb_last_bgsave_status, archive_state, cluster_version, upgrade_state, users_state;
     struct bytes conflicting_directive, tls_certificate;
-    uint64_t tls_certificate_expiry_time, tls_files_refused;
+    uint64_t tls_certificate_expiry_time, tls_files_refused, audit_log_failing;
     struct bytes settings; /* This and the next three are fingerprints (fingerprints.h). */
     uint64_t stored_users, users, users_other;
     uint64_t uptime_in_seconds, connected_clients, instantaneous_ops_per_sec;

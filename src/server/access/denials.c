@@ -1,6 +1,7 @@
 #include "server/access/denials.h"
 
 #include "commands/acl/log.h"
+#include "server/access/audit.h"
 #include "server/access/client_line.h"
 #include "server/session/session.h"
 
@@ -17,6 +18,7 @@ static void add_to_acl_log(struct session *session, struct acl_event event)
 void denials_log_failed_login(struct session *session, struct bytes object, struct bytes user)
 {
     stats_count(session->sessions->stats, STAT_WRONG_PASSWORDS, 1);
+    audit_record_failed_login(session, user);
     struct acl_event event = {
         .denial = ACL_DENIED_AUTH, .context = "toplevel", .object = object, .user = user};
     add_to_acl_log(session, event);
@@ -45,6 +47,7 @@ void denials_log(struct session *session, const struct acl_request *request, enu
     ASSERT(denial != ACL_PERMITTED && denial != ACL_DENIED_AUTH);
     if (denial == ACL_DENIED_SORT_BY || denial == ACL_DENIED_SORT_GET)
         return; /* Redis does not log these denials either. */
+    audit_record_denial(session, &(struct queued){request->command, request->argv, request->argc});
     command_append_name(request->command, request->container, &name);
     struct acl_event event = {
         .denial = denial,

@@ -5,6 +5,7 @@
 #include "base/codec/redis_version.h"
 #include "commands/core/call.h"
 #include "commands/core/hello.h"
+#include "server/access/audit.h"
 #include "server/access/denials.h"
 #include "server/access/login.h"
 #include "server/commands/client_names.h"
@@ -68,10 +69,11 @@ static bool authenticate(struct call *c, struct bytes name, struct bytes passwor
 {
     struct session *session = c->session;
     if (session->peer.side_port != NULL) {
-        bool is_accepted = login_accept_side_password(session, password);
-        if (!is_accepted)
-            call_error(c, WRONG_PASSWORD);
-        return is_accepted;
+        if (login_accept_side_password(session, password))
+            return true;
+        audit_record_failed_login(session, name);
+        call_error(c, WRONG_PASSWORD);
+        return false;
     }
     if (stale_users_prevent_login(requests_of(session)->logins, name)) {
         call_error(c, STALE_USERS_ERROR);

@@ -8,6 +8,7 @@
 #include "base/util/mem.h"
 #include "commands/core/call.h"
 #include "router/forward/report.h"
+#include "server/access/audit.h"
 #include "server/push/monitor.h"
 #include "server/request/key_stats.h"
 #include "server/request/requests.h"
@@ -16,19 +17,6 @@
 enum { FORMATTED_ARGUMENT_MAX = 200, FORMATTED_COMMAND_MAX = 600 };
 
 /* ---- entries of SLOWLOG, and commands in the log ---- */
-
-static bool is_secret_setting(struct bytes name)
-{
-    static const char *const names[] = {
-        "requirepass",    "sentinel-password",   "masterauth",        "masteruser",
-        "primaryauth",    "primaryuser",         "tls-key-file-pass", "tls-client-key-file-pass",
-        "cluster-secret", "cluster-secret-other"};
-    for (size_t i = 0; i < COUNT_OF(names); i++) {
-        if (bytes_is_word(name, names[i]))
-            return true;
-    }
-    return false;
-}
 
 static void redact_arguments(struct bytes *argv, int argc, int from, int count)
 {
@@ -74,7 +62,7 @@ static void redact_secrets(const struct command *command, struct bytes *argv, in
         break;
     case SECRETS_DIRECTIVES:
         for (int i = from; i + 1 < argc; i += 2) {
-            if (is_secret_setting(argv[i]))
+            if (config_is_secret(argv[i]))
                 redact_arguments(argv, argc, i + 1, 1);
         }
         break;
@@ -359,8 +347,10 @@ void command_stats_count_failure(struct session *session, struct command_stats *
         return;
     if (!is_error_counted)
         stats_count_error(session->sessions->stats, resp_error_text(reply));
-    if (entry != NULL)
-        entry->failed += 1;
+    if (entry == NULL)
+        return;
+    entry->failed += 1;
+    audit_record_failure(session, entry->command, resp_error_text(reply));
 }
 
 /* ---- commands inside transactions and scripts ---- */
@@ -394,8 +384,15 @@ static struct command_stats *count_outcomes(const struct exec_inner *inner, uint
     return entry;
 }
 
+static void audit_inner(const struct exec_inner *inner)
+{
+    if (inner->command != NULL && audit_may_record(inner->command))
+        audit_record_inner(inner);
+}
+
 void command_stats_record_sum(const struct exec_inner *inner, uint64_t count)
 {
+    audit_inner(inner);
     struct command_stats *entry = count_outcomes(inner, count);
     if (entry != NULL)
         count_calls(requests_of(inner->session), entry, count, inner->busy_us);
@@ -404,6 +401,7 @@ void command_stats_record_sum(const struct exec_inner *inner, uint64_t count)
 void command_stats_record_inner(const struct exec_inner *inner)
 {
     struct requests *requests = requests_of(inner->session);
+    audit_inner(inner);
     struct command_stats *entry = add_to_report(inner, 0) ? NULL : count_outcomes(inner, 1);
     if (entry == NULL)
         return;

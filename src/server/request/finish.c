@@ -41,6 +41,7 @@ void session_finish_request(struct session *session, const struct exec_gate *gat
         buf_free(&session->request->block_state);
     pipeline->stats = NULL;
     pipeline->is_shown = false;
+    pipeline->is_audited = false;
     pipeline->save_reply_at = 0;
     request_clear_result(session->request);
 }

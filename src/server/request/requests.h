@@ -77,6 +77,7 @@ struct pipeline {
     struct request request;        /* session.request points here */
     struct parsed_request *parsed; /* borrowed from the front end */
     struct command_stats *stats;   /* of the request; NULL: it is not counted as executed */
+    bool is_audited;               /* A request that is held begins several times. */
     bool is_shown;                 /* MONITOR has shown the request before its end */
     size_t save_reply_at;          /* see catalog_wait_note_save; 0: none */
     struct command_cache cache;

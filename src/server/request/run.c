@@ -17,6 +17,7 @@
 #include "exec/state/block.h"
 #include "exec/state/leader.h"
 #include "exec/state/settings.h"
+#include "server/access/audit.h"
 #include "server/request/catalog_wait.h"
 #include "server/request/command_stats.h"
 #include "server/request/finish.h"
@@ -195,6 +196,16 @@ static void pass_to_exec(struct session *session, const struct command *command)
     finish_exec_request(session);
 }
 
+static void audit_once(struct session *session, const struct queued *commands, int count)
+{
+    struct pipeline *pipeline = pipeline_of(session);
+    for (int i = 0; i < count && !pipeline->is_audited; i++) {
+        if (audit_may_record(commands[i].command))
+            audit_record_request(session, &commands[i]);
+    }
+    pipeline->is_audited = true;
+}
+
 static void execute_transaction(struct session *session, const struct command *command)
 {
     struct request *request = session->request;
@@ -203,6 +214,7 @@ static void execute_transaction(struct session *session, const struct command *c
     request->queue_count = session->transaction->count;
     request->watches = list_is_empty(&session->watches.watches) ? NULL : &session->watches;
     request->command = command;
+    audit_once(session, request->queue, request->queue_count);
     forwarding_attach_watches(session);
     if (pipeline_of(session)->forwarded.watch != 0)
         forwarding_send_local_command(session, pipeline_of(session)->forwarded.watch_shard);
@@ -255,7 +267,11 @@ static void execute_command(struct session *session, const struct command *comma
     if (pause_is_active(pause) && session->peer.side_port == NULL &&
         pause_delay_if_needed(pause, session, command))
         return;
-    if (session->transaction != NULL && (command->runs & RUN_UNQUEUED) == 0) {
+    bool is_queued = session->transaction != NULL && (command->runs & RUN_UNQUEUED) == 0;
+    if (audit_may_record(command) && !is_queued && (command->runs & RUN_QUEUE) == 0)
+        audit_once(session,
+                   &(struct queued){command, session->request->argv, session->request->argc}, 1);
+    if (is_queued) {
         queue_request(session, command);
     } else if ((command->runs & RUN_QUEUE) != 0 && session_can_run_transaction(session)) {
         execute_transaction(session, command);

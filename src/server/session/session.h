@@ -86,6 +86,7 @@ struct sessions {
     struct exec *exec;
     struct log *log;
     struct stats *stats;
+    struct audit *audit; /* server/access/audit.h; the owner sets it */
     struct turn_time now;
     struct users users;
     struct buf_pool pool;

@@ -1,6 +1,8 @@
 // The events of all nodes in one list. Each update fetches only the new ones.
+import { auditPart } from "./audit.js";
 import { showProse } from "./bytes.js";
 import { nodeName, queryNodes } from "./cluster.js";
+import { h } from "./dom.js";
 import { capital, dateTime } from "./format.js";
 import { Listing, muted, NODE_COLUMN, status } from "./parts.js";
 
@@ -43,5 +45,9 @@ export function eventsView() {
     textOf: ({ node, level, text }) => `${nodeName(node)} ${level} ${showProse(text)}`,
     empty: "Nothing has happened yet.",
   });
-  return { element: listing.element, refresh: () => listing.load(fetchEvents) };
+  const audit = auditPart();
+  return {
+    element: h("div.stack", listing.element, audit.element),
+    refresh: () => Promise.all([listing.load(fetchEvents), audit.refresh()]),
+  };
 }

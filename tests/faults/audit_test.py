@@ -1,0 +1,88 @@
+"""The audit log: no way into the cluster leaves it out, and no password gets into it."""
+
+import json
+import os
+
+import pytest
+
+from cluster import Cluster
+from observing import observe, wait_for_finding
+from quoin import E, Server, StartFailed, ask, asks, same, wait_for
+
+
+def lines(server):
+    return [json.loads(line) for line in observe(server, "AUDIT")["lines"]]
+
+
+def summary(server, user):
+    return [" ".join([line["action"], *line.get("arguments", ()), line["result"]])
+            for line in lines(server) if line["user"] == user]
+
+
+@pytest.mark.parametrize("shards", [1, 3])
+def test_each_way_to_flush_is_recorded_once_at_the_node_of_the_client(shards):
+    with Cluster(3, shards=shards) as nodes:
+        for number in nodes.running():
+            node, user = nodes[number], f"user{number}"
+            with node.client() as client:
+                ask(client, f"ACL SETUSER {user} on nopass ~* +@all -swapdb", "OK")
+                wait_for(lambda: client("AUTH", user, "x") == b"OK")
+                client.pipeline(("SET", "k", 1), ("FLUSHALL",), ("FLUSHDB", "SYNC"),
+                                ("MULTI",), ("FLUSHDB",), ("DISCARD",),
+                                ("MULTI",), ("FLUSHALL", "ASYNC"), ("EXEC",))
+                asks(client, (("EVAL", "return redis.call('flushdb')", 0), "OK"),
+                     ("FLUSHALL NOW", E("ERR …")), ("SWAPDB 0 1", E("NOPERM …")))
+                address = "%s:%d" % client.socket.getsockname()
+            same([(line["action"], line["result"]) for line in lines(node)
+                  if (line["user"], line["address"]) == (user, address)],
+                 [("flushall", "accepted"), ("flushdb", "accepted"), ("flushall", "accepted"),
+                  ("flushdb", "in script"), ("flushall", "accepted"), ("flushall", "failed"),
+                  ("swapdb", "denied")])
+
+
+def test_no_password_is_recorded_even_in_the_wrong_place(tmp_path):
+    with Server(audit_log=tmp_path / "audit") as server, server.client() as client:
+        for request in ("AUTH hunter2 default", "ACL SETUSER app on >hunter2 +@read",
+                        "AUTH app hunter22", "HELLO 3 AUTH app hunter22", "ACL SETUSER app hunter2",
+                        "ACL SETUSER >hunter2", "CONFIG SET masterauth hunter2 hz 11",
+                        "CONFIG SET requirpass hunter2", "CONFIG SET hz requirepass hunter2",
+                        f"ACCESSKEY CREATE app {'K' * 20} hunter2{'s' * 33}"):
+            client(*request.split())
+        client("ACL", "SETUSER", "app", "+get >hunter2", *[b'~"\n\xff' * 100] * 100)
+        text = (tmp_path / "audit").read_text()
+        assert "hunter" not in text, text
+        same(list(map(json.loads, text.splitlines())), lines(server))
+        same(summary(server, "app"), ["login denied"] * 2)
+        assert {"acl|setuser app on (redacted) +@read accepted",
+                "config|set masterauth (redacted) hz 11 accepted"} < set(summary(server, "default"))
+
+
+def test_a_renamed_command_is_recorded_and_the_log_needs_a_permission():
+    with Server("--rename-command", "flushall", "wipe") as server, server.client() as client:
+        asks(client, ("ACL SETUSER app on nopass +@all -@admin", "OK"), ("AUTH app x", "OK"),
+             ("WIPE", "OK"), ("OBSERVE AUDIT", E("NOPERM …")))
+        same(summary(server, "app"), ["flushall accepted"])
+
+
+def test_a_flood_of_logins_is_counted():
+    with Server() as server, server.client() as client:
+        replies = client.pipeline(*[("AUTH", "nobody", "x")] * 2000)
+        wait_for(lambda: replies.append(client("AUTH", "nobody", "x")) or len(replies) ==
+                 sum(1 + line.get("left_out", 0) for line in lines(server)
+                     if line["action"] == "login"))
+        assert len(lines(server)) < 500
+
+
+def test_the_file_is_created_again_and_its_failure_is_a_finding(tmp_path):
+    path = tmp_path / "logs" / "audit"
+    with pytest.raises(StartFailed, match="audit-log .*No such file"):
+        Server(audit_log=path)
+    os.mkdir(path.parent)
+    with Server(audit_log=path) as server, server.client() as client:
+        os.rename(path.parent, tmp_path / "old")
+        ask(client, "FLUSHALL", "OK")
+        wait_for_finding(server, "audit-failing", 1)
+        os.mkdir(path.parent)
+        ask(client, "FLUSHDB", "OK")
+        same(json.loads(path.read_text())["action"], "flushdb")
+        same(observe(server, "HEALTH")["verdict"], "ok")
