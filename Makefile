@@ -31,9 +31,10 @@ LLHTTP_SRC   := $(if $(call ask,--modversion libllhttp),,$(wildcard /usr/share/l
 LLHTTP_FLAGS := $(if $(LLHTTP_SRC),-DLLHTTP_STRICT_MODE=1 -I/usr/share/include/llhttp)
 
 MODULES  := leveldb libxxhash libzstd openssl $(if $(LLHTTP_SRC),,libllhttp)
+ADMIN_MODULES := libcurl expat
 MALLOC   ?= $(call libs,jemalloc)
 LIBS     := $(foreach module,$(MODULES),$(call libs,$(module))) $(LUA) $(MALLOC) -lm -pthread
-INCLUDES := $(patsubst -I%,-isystem %,$(foreach module,$(MODULES) $(LUA_MODULE),$(call ask,--cflags $(module))) $(LLHTTP_FLAGS))
+INCLUDES := $(patsubst -I%,-isystem %,$(foreach module,$(MODULES) $(ADMIN_MODULES) $(LUA_MODULE),$(call ask,--cflags $(module))) $(LLHTTP_FLAGS))
 
 # --- Flags -------------------------------------------------------------------------------------
 

@@ -15,6 +15,11 @@ install_conda_gcc() {
     install_conda_package "$PWD/build/conda/gcc" "gcc_impl_linux-$(uname -m | sed s/x86_//)=16"
 }
 
+# A server of S3 (tests/faults/bucket_backups_test.py).
+install_conda_minio() {
+    install_conda_package "$PWD/build/conda/minio" minio-server
+}
+
 # $1 the folder, $2 the package. micromamba writes caches and a list of environments into the home directory, so it
 # gets another one, and the user's settings by name.
 install_conda_package() {

@@ -60,7 +60,7 @@ $(NEXT_HEADERS): $(BUILD)/next/include/%: src/%
 NEXT_SRC := $(shell grep -lE 'VERSION_NEWEST|QUOIN_VERSION' $(SRC))
 NEXT_OBJ := $(call objects,$(NEXT_SRC),next)
 NEXT     := $(call program,$(BUILD)/next/quoin-server,$(call objects,src/node/main.c) $(NEXT_OBJ) $(LIB),$(LINKER) $(LIBS)) \
-            $(call program,$(BUILD)/next/quoin-admin,$(ADMIN_OBJ) $(NEXT_OBJ) $(LIB),$(LINKER) $(LIBS))
+            $(call program,$(BUILD)/next/quoin-admin,$(ADMIN_OBJ) $(NEXT_OBJ) $(LIB),$(LINKER) $(ADMIN_LIBS) $(LIBS))
 # The crash matrix runs the next release, so that it also passes the durable step of an upgrade.
 NEXT_STEPS_OBJ := $(call objects,$(NEXT_SRC),next-steps) $(call objects,$(filter-out $(NEXT_SRC),$(STEPS_HOOKS)),steps)
 $(NEXT_OBJ) $(call objects,$(NEXT_SRC),next-steps): $(NEXT_HEADERS)
@@ -80,7 +80,7 @@ PRELOAD := $(foreach source,$(wildcard tests/preload/*.c),\
 TRAPS   := $(call programs,faults,$(filter-out $(STEPS_SRC),$(wildcard tests/faults/*_test.c)),,$(TESTLIB),\
                -rdynamic $(TEST_LIBS) -ldl)
 STEPS   := $(call programs,faults,$(STEPS_SRC),steps,$(call objects,$(wildcard tests/faults/steps/*.c),steps) \
-               $(filter-out %/main.o,$(ADMIN_OBJ)) $(NEXT_STEPS_OBJ) $(TESTLIB),$(TEST_LIBS))
+               $(filter-out %/main.o,$(ADMIN_OBJ)) $(NEXT_STEPS_OBJ) $(TESTLIB),$(ADMIN_LIBS) $(TEST_LIBS))
 
 # A program that records the calls of these functions. The linker redirects those between two source files.
 FORWARD_TRACE_CALLS := origin_new origin_send origin_receive origin_forget_client origin_set_leader \

@@ -3,7 +3,8 @@
 C_FILES := $(wildcard $(foreach folder,src tests utils,$(folder)/*/*.[ch] $(folder)/*/*/*.[ch]) tests/unit/*/*/*.c)
 
 ADMIN_OBJ := $(call objects,$(wildcard utils/admin/*.c utils/admin/*/*.c))
-$(ADMIN): $(call program,$(BUILD)/quoin-admin,$(ADMIN_OBJ) $(LIB),$(LIBS))
+ADMIN_LIBS := $(foreach module,$(ADMIN_MODULES),$(call libs,$(module)))
+$(ADMIN): $(call program,$(BUILD)/quoin-admin,$(ADMIN_OBJ) $(LIB),$(ADMIN_LIBS) $(LIBS))
 
 # Clients of utils/bench.
 HIREDIS   := $(call libs,hiredis)

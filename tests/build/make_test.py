@@ -95,6 +95,7 @@ def test_install_puts_all_files_below_destdir_and_uninstall_keeps_the_configurat
     configuration = ["/opt/etc/logrotate.d/quoin", "/opt/etc/quoin/quoin.conf"]
     assert [path for path in files() if not path.startswith("/opt/share/doc/quoin/")] == [
         "/opt/bin/quoin-admin", "/opt/bin/quoin-server", *configuration,
+        *(f"/opt/lib/systemd/system/quoin-backup.{kind}" for kind in ("service", "timer")),
         "/opt/lib/systemd/system/quoin.service", "/opt/share/man/man1/quoin-admin.1",
         "/opt/share/man/man1/quoin-server.1"]
     for name in ("quoin.conf", "CHANGELOG.md", "guide/README.md", "containers/compose.yaml"):

@@ -334,8 +334,23 @@ def test_users_functions_scripts_settings_and_tokens_are_restored_but_no_pause()
                  ("ONCE first INCR a", 1), ("ONCE second INCR b", 1), ("INCR a", 2), ("INCR b", 2))
             same(info(server, "backup_last_time"), 0)
             same(glob.glob(f"{server.data}/archive/*"), [])
-            done = admin("backup", "-u", url(server), dest, code=1)
-            assert "use another directory" in done.stderr, done
+
+
+def test_a_restored_cluster_begins_a_new_chain_and_no_other_one_does(tmp_path):
+    dest = str(tmp_path / "backup")
+    with Server(shards=3) as old, Server() as stranger:
+        write(old, 1)
+        until = admin_json("backup", dest, "-p", free_port(), "--nodes",
+                           f"127.0.0.1:{free_port()},127.0.0.1:{old.port}")["until"]
+        with restored(dest, "--shards", 2) as new:
+            for is_full in (True, False):
+                write(new, 2)
+                same(backup(new, dest)["is_full"], is_full)
+            for original, words in ((new, ()), (old, ("--time", until))):
+                with restored(dest, *words) as copy:
+                    same(content(copy), content(original))
+        for other in (old, stranger):
+            assert "use another directory" in admin("backup", "-u", url(other), dest, code=1).stderr
 
 
 def test_a_restore_neither_follows_the_old_master_nor_has_half_of_an_import():

@@ -58,8 +58,8 @@ static uint64_t write_file(struct disk *disk, enum target target, struct bytes i
     backup_section_append(&bytes, &(struct backup_section){1, TIME_US, buf_bytes(&rows)});
     if (target == TARGET_SECTIONS)
         change_bytes(bytes.data, bytes.size, input);
-    ASSERT(backup_file_write(disk, DIR, &(struct backup_file_id){7, 1, 1}, buf_bytes(&bytes),
-                             &facts, &error) == BACKUP_OK);
+    ASSERT(backup_file_write(backup_storage_of_disk(disk), DIR, &(struct backup_file_id){7, 1, 1},
+                             buf_bytes(&bytes), &facts, &error) == BACKUP_OK);
     if (target == TARGET_FILE) {
         ASSERT(disk_read_file(disk, PATH, &bytes) == DISK_OK);
         bytes.size -= SUM_SIZE + (input.size % 8 == 7 ? input.data[0] % (bytes.size / 2) : 0);
@@ -77,10 +77,11 @@ static void write_manifest(struct disk *disk, uint64_t sum, struct bytes changes
 {
     struct buf text = {0};
     buf_printf(&text,
-               "quoin-backup 3\ncluster 7\nrows %d\nversion %d\nslots 0\n"
+               "quoin-backup 4\ncluster 7\nrows %d\nversion %d\nslots 0\n"
                "shard 0 index 1 term 1 stamp 1\n"
                "shard 1 index 1 term 1 stamp 1\n"
-               "chain 1 from %d until %d base-files 1 files 1 size 1 sum %llu\n",
+               "chain 1 from %d until %d base-files 1 files 1 size 1 sum %llu cluster 7 shards 2 "
+               "slots 0\n",
                STORE_FORMAT, VERSION_NEWEST, TIME_US, TIME_US, (unsigned long long)sum);
     change_bytes(text.data, text.size, changes);
     buf_printf(&text, "sum %llu\n", (unsigned long long)hash_bytes(buf_bytes(&text), 0));
@@ -115,13 +116,13 @@ static void read_chain(struct disk *disk, const struct backup_manifest *manifest
     struct backup_reader reader;
     struct backup_section section;
     struct sorter_options options = {.disk = disk, .dir = DIR, .memory_max = 1 << 20};
-    struct backup_fold *fold = backup_fold_new(&options, (uint32_t)manifest->shard_count);
-    backup_reader_init(&reader, disk, DIR, manifest, &manifest->chains[0]);
+    struct backup_fold *fold = backup_fold_new(&options, (uint32_t)manifest->chains[0].shard_count);
+    backup_reader_init(&reader, backup_storage_of_disk(disk), DIR, &manifest->chains[0]);
     while (backup_reader_has_file(&reader) && backup_reader_read_file(&reader, error) == BACKUP_OK)
         while (backup_reader_next_section(&reader, &section))
             ASSERT(backup_fold_add(fold, &section));
     ASSERT(backup_fold_finish(fold));
-    restore_fold(disk, fold, (uint32_t)manifest->shard_count);
+    restore_fold(disk, fold, (uint32_t)manifest->chains[0].shard_count);
     backup_reader_fini(&reader);
     backup_fold_free(fold);
 }
@@ -139,7 +140,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     ASSERT(disk_make_dir(disk, DIR "/chain-00000001") == DISK_OK);
     write_manifest(disk, write_file(disk, target, input),
                    target == TARGET_MANIFEST ? input : (struct bytes){0});
-    if (backup_manifest_read(disk, DIR, &manifest, &error) == BACKUP_OK && manifest.chain_count > 0)
+    if (backup_manifest_read(backup_storage_of_disk(disk), DIR, &manifest, &error) == BACKUP_OK &&
+        manifest.chain_count > 0)
         read_chain(disk, &manifest, &error);
     ASSERT(target != TARGET_ROWS || error.size == 0);
     backup_manifest_fini(&manifest);

@@ -11,8 +11,7 @@
 #include "wire.h"
 
 enum {
-    DEFAULT_TIMEOUT_S = 30,
-    TIMEOUT_MAX_S = 86400,
+
     DEPTH_MAX = 16,
     REPLY_LINE_MAX = 64 << 10,
     TEXT_SIZE = 1024, /* of a command of client_call_text */
@@ -216,7 +215,7 @@ static bool read_options(struct client *client, const struct tool *tool, struct 
 {
     const char *url = tool_option(tool, "-u"), *timeout = tool_option(tool, "--timeout");
     const char *password = getenv("REDISCLI_AUTH");
-    uint64_t seconds = DEFAULT_TIMEOUT_S;
+    uint64_t seconds = CLIENT_TIMEOUT_S;
     if (!url_parse(url != NULL ? url : "redis://127.0.0.1", &client->url)) {
         /* The text is not repeated, because it may contain a password. */
         buf_append_string(error, "-u must have the form redis[s]://[[USER:]PASSWORD@]HOST[:PORT]");
@@ -225,8 +224,8 @@ static bool read_options(struct client *client, const struct tool *tool, struct 
     if (!replace_parts_of_url(&client->url, tool, error))
         return false;
     if (timeout != NULL && (!number_parse_u64(bytes_of_string(timeout), &seconds) || seconds == 0 ||
-                            seconds > TIMEOUT_MAX_S)) {
-        buf_printf(error, "--timeout must be a number from 1 to %d", TIMEOUT_MAX_S);
+                            seconds > CLIENT_TIMEOUT_MAX_S)) {
+        buf_printf(error, "--timeout must be a number from 1 to %d", CLIENT_TIMEOUT_MAX_S);
         return false;
     }
     client->wire.timeout_ms = (uint32_t)seconds * 1000;

@@ -10,6 +10,8 @@
 
 extern const struct tool_option client_options[];
 
+enum { CLIENT_TIMEOUT_S = 30, CLIENT_TIMEOUT_MAX_S = 86400 }; /* of --timeout */
+
 struct client;
 
 enum client_err {

@@ -1,6 +1,5 @@
 #include "ops/backup/file.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <zstd.h>
 
@@ -53,7 +52,7 @@ static void encode(struct buf *out, const struct backup_file_id *id, struct byte
     facts->size = out->size;
 }
 
-enum backup_err backup_file_write(struct disk *disk, const char *dir,
+enum backup_err backup_file_write(struct backup_storage storage, const char *dir,
                                   const struct backup_file_id *id, struct bytes content,
                                   struct backup_file_facts *facts, struct buf *error)
 {
@@ -61,10 +60,10 @@ enum backup_err backup_file_write(struct disk *disk, const char *dir,
     struct buf bytes = {0}, parent = {0}, path_text = {0};
     const char *path = backup_file_path(&path_text, dir, id);
     encode(&bytes, id, content, facts);
-    enum disk_err err = disk_replace_file(disk, backup_chain_path(&parent, dir, id->chain), path,
-                                          buf_bytes(&bytes));
+    enum disk_err err = storage.ops->replace_file(
+        storage.context, backup_chain_path(&parent, dir, id->chain), path, buf_bytes(&bytes));
     if (err != DISK_OK)
-        buf_printf(error, "%s: %s", path, strerror(errno));
+        buf_printf(error, "%s: %s", path, backup_storage_reason(storage));
     buf_free(&path_text);
     buf_free(&parent);
     buf_free(&bytes);
@@ -113,17 +112,17 @@ static const char *decode(struct bytes bytes, const struct backup_file_id *id, s
     return !fields.is_short && decompress(fields.rest, content) ? NULL : "cannot be decompressed";
 }
 
-enum backup_err backup_file_read(struct disk *disk, const char *dir,
+enum backup_err backup_file_read(struct backup_storage storage, const char *dir,
                                  const struct backup_file_id *id, struct buf *content,
                                  struct backup_file_facts *facts, struct buf *error)
 {
     struct buf bytes = {0}, path_text = {0};
     const char *path = backup_file_path(&path_text, dir, id);
     buf_clear(content);
-    enum disk_err read = disk_read_file(disk, path, &bytes);
+    enum disk_err read = storage.ops->read_file(storage.context, path, &bytes);
     const char *problem = read == DISK_OK       ? decode(buf_bytes(&bytes), id, content, facts)
                           : read == DISK_ABSENT ? "missing"
-                                                : strerror(errno);
+                                                : backup_storage_reason(storage);
     if (problem != NULL)
         buf_printf(error, "%s: %s", path, problem);
     buf_free(&path_text);

@@ -37,12 +37,12 @@ const char *backup_file_path(struct buf *path, const char *dir, const struct bac
 
 /* Writes a file durably, and sets facts->size and facts->sum. The caller sets the other facts.
  * REQUIRES: the directory of the chain exists. */
-MUST_USE enum backup_err backup_file_write(struct disk *disk, const char *dir,
+MUST_USE enum backup_err backup_file_write(struct backup_storage storage, const char *dir,
                                            const struct backup_file_id *id, struct bytes content,
                                            struct backup_file_facts *facts, struct buf *error);
 
 /* Verifies the checksum and the header, and replaces `content` by the sections of the file. */
-MUST_USE enum backup_err backup_file_read(struct disk *disk, const char *dir,
+MUST_USE enum backup_err backup_file_read(struct backup_storage storage, const char *dir,
                                           const struct backup_file_id *id, struct buf *content,
                                           struct backup_file_facts *facts, struct buf *error);
 

@@ -1,6 +1,5 @@
 #include "ops/backup/manifest.h"
 
-#include <errno.h>
 #include <inttypes.h>
 
 #include "base/os/path.h"
@@ -10,7 +9,7 @@
 #include "base/util/version.h"
 #include "fsm/store/meta.h"
 
-enum { BACKUP_FORMAT = 3 };
+enum { BACKUP_FORMAT = 4 };
 
 /* The text that is not parsed yet. After the first mistake, nothing more is read. */
 struct parser {
@@ -45,11 +44,11 @@ static uint64_t read_number(struct parser *parser, const char *before)
     return number;
 }
 
-static bool parse_slot_rules(struct parser *parser, struct slot_rules *rules)
+static bool parse_slot_rules(struct parser *parser, const char *before, struct slot_rules *rules)
 {
-    if (!continues_with(parser, "\nslots "))
+    if (!continues_with(parser, before))
         return false;
-    skip(parser, strlen("\nslots "));
+    skip(parser, strlen(before));
     struct bytes text = bytes_of(parser->rest.data, 0);
     while (text.size < parser->rest.size && text.data[text.size] != '\n')
         text.size++;
@@ -68,7 +67,11 @@ static bool parse_chain(struct parser *parser, struct backup_manifest *manifest)
     chain.file_count = read_number(parser, " files ");
     chain.size = read_number(parser, " size ");
     chain.sum = read_number(parser, " sum ");
-    if (parser->has_failed || count == BACKUP_CHAINS_MAX || chain.number > BACKUP_NUMBER_MAX ||
+    chain.cluster_id = read_number(parser, " cluster ");
+    chain.shard_count = read_number(parser, " shards ");
+    if (!parse_slot_rules(parser, " slots ", &chain.slot_rules) || chain.shard_count == 0 ||
+        chain.shard_count > BACKUP_SHARDS_MAX || count == BACKUP_CHAINS_MAX ||
+        chain.number > BACKUP_NUMBER_MAX ||
         chain.number <= (count == 0 ? 0 : manifest->chains[count - 1].number) ||
         chain.from_us == 0 || chain.from_us > chain.until_us || chain.until_us > INT64_MAX ||
         chain.base_file_count > chain.file_count || chain.file_count > BACKUP_NUMBER_MAX)
@@ -84,7 +87,7 @@ static bool parse_body(struct parser *parser, uint64_t *row_format,
     *row_format = read_number(parser, "\nrows ");
     uint64_t version = read_number(parser, "\nversion ");
     manifest->cluster_version = (uint16_t)version;
-    if (version > UINT16_MAX || !parse_slot_rules(parser, &manifest->slot_rules))
+    if (version > UINT16_MAX || !parse_slot_rules(parser, "\nslots ", &manifest->slot_rules))
         return false;
     while (continues_with(parser, "\nshard ") && manifest->shard_count < BACKUP_SHARDS_MAX) {
         struct backup_position *position = &manifest->positions[manifest->shard_count];
@@ -153,18 +156,19 @@ static enum backup_err parse(struct bytes text, const char *path, struct backup_
     return BACKUP_DAMAGED;
 }
 
-enum backup_err backup_manifest_read(struct disk *disk, const char *dir,
+enum backup_err backup_manifest_read(struct backup_storage storage, const char *dir,
                                      struct backup_manifest *out, struct buf *error)
 {
     struct buf path_text = {0}, text = {0};
     const char *path = path_join(&path_text, dir, "MANIFEST");
     *out = (struct backup_manifest){0};
-    enum disk_err read = disk_read_file(disk, path, &text);
+    enum disk_err read = storage.ops->read_file(storage.context, path, &text);
     enum backup_err err = read == DISK_ABSENT ? BACKUP_ABSENT : BACKUP_DISK;
     if (read == DISK_OK)
         err = parse(buf_bytes(&text), path, out, error);
     else
-        buf_printf(error, "%s: %s", path, read == DISK_ABSENT ? "missing" : strerror(errno));
+        buf_printf(error, "%s: %s", path,
+                   read == DISK_ABSENT ? "missing" : backup_storage_reason(storage));
     if (err != BACKUP_OK)
         backup_manifest_fini(out);
     buf_free(&text);
@@ -187,23 +191,27 @@ static void append_text(struct buf *text, const struct backup_manifest *manifest
         const struct backup_chain *chain = &manifest->chains[i];
         buf_printf(text,
                    "chain %" PRIu64 " from %" PRIu64 " until %" PRIu64 " base-files %" PRIu64
-                   " files %" PRIu64 " size %" PRIu64 " sum %" PRIu64 "\n",
+                   " files %" PRIu64 " size %" PRIu64 " sum %" PRIu64 " cluster %" PRIu64
+                   " shards %" PRIu64 " slots ",
                    chain->number, chain->from_us, chain->until_us, chain->base_file_count,
-                   chain->file_count, chain->size, chain->sum);
+                   chain->file_count, chain->size, chain->sum, chain->cluster_id,
+                   chain->shard_count);
+        slot_rules_append(text, &chain->slot_rules);
+        buf_append_string(text, "\n");
     }
     buf_printf(text, "sum %" PRIu64 "\n", hash_bytes(buf_bytes(text), 0));
 }
 
-enum backup_err backup_manifest_write(struct disk *disk, const char *dir,
+enum backup_err backup_manifest_write(struct backup_storage storage, const char *dir,
                                       const struct backup_manifest *manifest, struct buf *error)
 {
     ASSERT(manifest->shard_count > 0 && manifest->shard_count <= BACKUP_SHARDS_MAX);
     struct buf path_text = {0}, text = {0};
     const char *path = path_join(&path_text, dir, "MANIFEST");
     append_text(&text, manifest);
-    enum disk_err err = disk_replace_file(disk, dir, path, buf_bytes(&text));
+    enum disk_err err = storage.ops->replace_file(storage.context, dir, path, buf_bytes(&text));
     if (err != DISK_OK)
-        buf_printf(error, "%s: %s", path, strerror(errno));
+        buf_printf(error, "%s: %s", path, backup_storage_reason(storage));
     buf_free(&text);
     buf_free(&path_text);
     return err == DISK_OK ? BACKUP_OK : BACKUP_DISK;

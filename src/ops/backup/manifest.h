@@ -3,8 +3,8 @@
 #pragma once
 
 #include "base/codec/slot_rules.h"
-#include "base/os/disk.h"
 #include "base/util/assert.h"
+#include "ops/backup/storage.h"
 
 enum {
     BACKUP_SHARDS_MAX = 1024,
@@ -22,6 +22,9 @@ struct backup_chain {
     uint64_t file_count;
     uint64_t size; /* of all files, in bytes */
     uint64_t sum;  /* the checksum of the last file; 0: there is no file */
+    /* The chains before a restore are those of another cluster. */
+    uint64_t cluster_id, shard_count;
+    struct slot_rules slot_rules;
 };
 
 /* The last log entry of a shard that the newest chain contains. The term and the stamp
@@ -32,7 +35,8 @@ struct backup_position {
     uint64_t stamp_us; /* 0: the entry has no time */
 };
 
-/* A zeroed struct is the manifest of a directory without a backup. */
+/* A zeroed struct is the manifest of a directory without a backup. The cluster is that of the
+ * newest or the next chain. */
 struct backup_manifest {
     uint64_t cluster_id;
     uint64_t shard_count;
@@ -53,10 +57,10 @@ enum backup_err {
 
 /* All functions of this folder that return an error append one line to `error`, which names the
  * file. After an error of backup_manifest_read, *out is zeroed. */
-MUST_USE enum backup_err backup_manifest_read(struct disk *disk, const char *dir,
+MUST_USE enum backup_err backup_manifest_read(struct backup_storage storage, const char *dir,
                                               struct backup_manifest *out, struct buf *error);
 /* REQUIRES: the manifest has a shard, and the files that it counts are durable. */
-MUST_USE enum backup_err backup_manifest_write(struct disk *disk, const char *dir,
+MUST_USE enum backup_err backup_manifest_write(struct backup_storage storage, const char *dir,
                                                const struct backup_manifest *manifest,
                                                struct buf *error);
 void backup_manifest_fini(struct backup_manifest *manifest);

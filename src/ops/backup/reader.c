@@ -11,11 +11,11 @@ static void update_until(struct backup_reader *reader, uint64_t file_until_us)
         reader->until_us = file_until_us > chain->from_us ? file_until_us : chain->from_us;
 }
 
-void backup_reader_init(struct backup_reader *reader, struct disk *disk, const char *dir,
-                        const struct backup_manifest *manifest, const struct backup_chain *chain)
+void backup_reader_init(struct backup_reader *reader, struct backup_storage storage,
+                        const char *dir, const struct backup_chain *chain)
 {
-    *reader = (struct backup_reader){
-        .disk = disk, .dir = dir, .manifest = manifest, .chain = chain, .has_sum = true};
+    *reader =
+        (struct backup_reader){.storage = storage, .dir = dir, .chain = chain, .has_sum = true};
     update_until(reader, 0);
 }
 
@@ -46,7 +46,7 @@ static const char *check_sections(struct backup_reader *reader)
     struct bytes rest = buf_bytes(&reader->content);
     struct backup_section section;
     while (rest.size > 0) {
-        if (!backup_section_next(&rest, &section) || section.shard >= reader->manifest->shard_count)
+        if (!backup_section_next(&rest, &section) || section.shard >= reader->chain->shard_count)
             return "has an invalid section";
         if (section.stamp_us < reader->stamps_us[section.shard] ||
             (is_base ? section.stamp_us != reader->chain->from_us
@@ -60,11 +60,11 @@ static const char *check_sections(struct backup_reader *reader)
 enum backup_err backup_reader_read_file(struct backup_reader *reader, struct buf *error)
 {
     ASSERT(backup_reader_has_file(reader));
-    struct backup_file_id id = {reader->manifest->cluster_id, reader->chain->number,
+    struct backup_file_id id = {reader->chain->cluster_id, reader->chain->number,
                                 ++reader->file_count};
     struct backup_file_facts facts = {0};
     enum backup_err err =
-        backup_file_read(reader->disk, reader->dir, &id, &reader->content, &facts, error);
+        backup_file_read(reader->storage, reader->dir, &id, &reader->content, &facts, error);
     const char *problem = err == BACKUP_OK ? check_sums(reader, &facts) : NULL;
     if (err == BACKUP_OK && problem == NULL)
         problem = check_sections(reader);

@@ -5,9 +5,8 @@
 #include "ops/backup/file.h"
 
 struct backup_reader {
-    struct disk *disk;
+    struct backup_storage storage;
     const char *dir;
-    const struct backup_manifest *manifest;
     const struct backup_chain *chain;
     uint64_t file_count; /* files that were read, or have failed */
     uint64_t size;       /* of the files that were read, in bytes */
@@ -23,8 +22,8 @@ struct backup_reader {
 };
 
 /* Borrows all arguments. */
-void backup_reader_init(struct backup_reader *reader, struct disk *disk, const char *dir,
-                        const struct backup_manifest *manifest, const struct backup_chain *chain);
+void backup_reader_init(struct backup_reader *reader, struct backup_storage storage,
+                        const char *dir, const struct backup_chain *chain);
 void backup_reader_fini(struct backup_reader *reader);
 
 bool backup_reader_has_file(const struct backup_reader *reader);

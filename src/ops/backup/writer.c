@@ -1,15 +1,14 @@
 #include "ops/backup/writer.h"
 
-#include <errno.h>
 #include <inttypes.h>
 
 #include "base/codec/row_key.h"
 #include "data/keyspace/catalog.h"
 
-void backup_writer_init(struct backup_writer *writer, struct disk *disk, const char *dir,
-                        struct backup_manifest *manifest)
+void backup_writer_init(struct backup_writer *writer, struct backup_storage storage,
+                        const char *dir, struct backup_manifest *manifest)
 {
-    *writer = (struct backup_writer){.disk = disk, .dir = dir, .manifest = manifest};
+    *writer = (struct backup_writer){.storage = storage, .dir = dir, .manifest = manifest};
 }
 
 void backup_writer_fini(struct backup_writer *writer)
@@ -33,9 +32,9 @@ enum backup_err backup_writer_begin_chain(struct backup_writer *writer, uint64_t
     buf_clear(&writer->content);
     struct buf path_text = {0};
     const char *path = backup_chain_path(&path_text, writer->dir, number);
-    enum disk_err err = disk_make_dir(writer->disk, path);
+    enum disk_err err = writer->storage.ops->create_dir(writer->storage.context, path);
     if (err != DISK_OK)
-        buf_printf(error, "%s: %s", path, strerror(errno));
+        buf_printf(error, "%s: %s", path, backup_storage_reason(writer->storage));
     buf_free(&path_text);
     return err == DISK_OK ? BACKUP_OK : BACKUP_DISK;
 }
@@ -57,7 +56,7 @@ static enum backup_err write_file(struct backup_writer *writer, struct buf *erro
         buf_printf(error, "%s: too many files, or a log entry that is too large", writer->dir);
         return BACKUP_DISK;
     }
-    enum backup_err err = backup_file_write(writer->disk, writer->dir, &id,
+    enum backup_err err = backup_file_write(writer->storage, writer->dir, &id,
                                             buf_bytes(&writer->content), &facts, error);
     if (err != BACKUP_OK)
         return err;
@@ -129,6 +128,9 @@ enum backup_err backup_writer_commit(struct backup_writer *writer, uint64_t unti
 {
     ASSERT(until_us >= writer->chain.from_us);
     writer->chain.until_us = until_us;
+    writer->chain.cluster_id = writer->manifest->cluster_id;
+    writer->chain.shard_count = writer->manifest->shard_count;
+    writer->chain.slot_rules = writer->manifest->slot_rules;
     enum backup_err err = writer->content.size == 0 ? BACKUP_OK : write_file(writer, error);
     if (err != BACKUP_OK)
         return err;
@@ -137,7 +139,7 @@ enum backup_err backup_writer_commit(struct backup_writer *writer, uint64_t unti
     struct backup_manifest next;
     copy_with_chain(writer, &next);
     memcpy(next.positions, positions, next.shard_count * sizeof(*positions));
-    err = backup_manifest_write(writer->disk, writer->dir, &next, error);
+    err = backup_manifest_write(writer->storage, writer->dir, &next, error);
     backup_manifest_fini(err == BACKUP_OK ? writer->manifest : &next);
     if (err == BACKUP_OK)
         *writer->manifest = next;

@@ -11,7 +11,7 @@
 #include "ops/backup/file.h"
 
 struct backup_writer {
-    struct disk *disk;
+    struct backup_storage storage;
     const char *dir;
     struct backup_manifest *manifest;
     struct backup_chain chain; /* with the files that are not committed yet */
@@ -22,8 +22,8 @@ struct backup_writer {
 
 /* Borrows all arguments. The caller holds the lock of the directory, and has set the cluster and
  * the number of shards in the manifest. */
-void backup_writer_init(struct backup_writer *writer, struct disk *disk, const char *dir,
-                        struct backup_manifest *manifest);
+void backup_writer_init(struct backup_writer *writer, struct backup_storage storage,
+                        const char *dir, struct backup_manifest *manifest);
 void backup_writer_fini(struct backup_writer *writer);
 
 /* Both discard what is not committed. REQUIRES for backup_writer_continue_chain: a chain exists. */

@@ -22,7 +22,8 @@ struct admin_tool *admin_tool_new(struct cluster *cluster)
     admin->fibers = fiber_pool_new(FIBER_STACK_SIZE);
     admin->copy.tool = &admin->tool;
     admin->copy.source.client = client_new(&admin->tool, &error);
-    backup_writer_init(&admin->copy.writer, admin->disk, ADMIN_DIR, &admin->copy.manifest);
+    backup_writer_init(&admin->copy.writer, backup_storage_of_disk(admin->disk), ADMIN_DIR,
+                       &admin->copy.manifest);
     bool is_ready =
         admin->copy.source.client != NULL && disk_make_dir(admin->disk, ADMIN_DIR) == DISK_OK;
     ASSERT(is_ready);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "../json.h"
+#include "../s3/bucket.h"
 #include "base/util/mem.h"
 #include "commands.h"
 #include "copy.h"
@@ -24,9 +25,9 @@ static bool drop_old_chains(struct copy *copy, struct buf *error)
     if (copy->keep_us == 0 || copy->keep_us > until_us ||
         backup_manifest_drop_chains_before(manifest, until_us - copy->keep_us) == 0)
         return true;
-    struct disk *disk = copy->writer.disk;
-    return backup_manifest_write(disk, copy->writer.dir, manifest, error) == BACKUP_OK &&
-           prune_files(disk, copy->writer.dir, manifest, error);
+    struct backup_storage storage = copy->writer.storage;
+    return backup_manifest_write(storage, copy->writer.dir, manifest, error) == BACKUP_OK &&
+           prune_files(storage, copy->writer.dir, manifest, error);
 }
 
 static enum copy_result run_round(struct copy *copy, struct buf *error)
@@ -93,27 +94,23 @@ static void print_result(const struct copy *copy)
 /* Reads the manifest, and deletes what an interrupted backup has left. */
 static enum tool_exit prepare_directory(struct copy *copy, struct buf *error)
 {
-    struct disk *disk = copy->writer.disk;
+    struct backup_storage storage = copy->writer.storage;
     const char *dir = copy->writer.dir;
     struct backup_manifest *manifest = &copy->manifest;
-    enum backup_err err = backup_manifest_read(disk, dir, manifest, error);
-    if (err == BACKUP_ABSENT && !prune_finds_chains(disk, dir))
+    enum backup_err err = backup_manifest_read(storage, dir, manifest, error);
+    if (err == BACKUP_ABSENT && !prune_finds_chains(storage, dir))
         return TOOL_OK;
     if (err != BACKUP_OK) {
         buf_append_string(error, "; nothing was changed");
         return exit_code_of(err);
     }
-    /* A process that was killed may have replaced the manifest without making that durable. */
-    if (disk->ops->sync_dir(disk, dir) != DISK_OK) {
-        buf_printf(error, "%s: %s", dir, strerror(errno));
-        return TOOL_UNABLE;
-    }
+
     if (manifest->chain_count > 0 &&
-        !prune_finds_all_files(disk, dir, &manifest->chains[manifest->chain_count - 1])) {
+        !prune_finds_all_files(storage, dir, &manifest->chains[manifest->chain_count - 1])) {
         tool_note(copy->tool, "%s: files of the last backup are missing; taking a new base", dir);
         copy->needs_base = true;
     }
-    return prune_files(disk, dir, manifest, error) ? TOOL_OK : TOOL_UNABLE;
+    return prune_files(storage, dir, manifest, error) ? TOOL_OK : TOOL_UNABLE;
 }
 
 static enum tool_exit back_up(struct copy *copy, uint64_t interval_us, struct buf *error)
@@ -140,21 +137,32 @@ static bool read_duration(struct tool *tool, const char *name, uint64_t *out_us,
     return false;
 }
 
-static bool lock_directory(const char *dir, struct lock **lock, struct buf *error)
+static bool lock_dest(const struct dest *dest, struct lock **lock, struct buf *error)
 {
-    if (disk_make_dir(disk_real(), dir) != DISK_OK) {
-        buf_printf(error, "%s: %s", dir, strerror(errno));
+    struct disk *disk = disk_real();
+    if (dest->bucket != NULL ? !bucket_lock(dest->bucket)
+                             : disk_make_dir(disk, dest->dir) != DISK_OK) {
+        buf_printf(error, "%s: %s", dest->dir, backup_storage_reason(dest->storage));
         return false;
     }
-    enum lock_err err = lock_acquire(dir, lock, error);
+    if (dest->bucket != NULL)
+        return true;
+    enum lock_err err = lock_acquire(dest->dir, lock, error);
     if (err == LOCK_HELD)
         buf_append_string(error, "; another backup or a server uses the directory: wait until that "
                                  "process ends, or choose another directory");
-    return err == LOCK_OK;
+    /* A process that was killed may have replaced the manifest without making that durable. */
+    if (err != LOCK_OK || disk->ops->sync_dir(disk, dest->dir) == DISK_OK)
+        return err == LOCK_OK;
+    buf_printf(error, "%s: %s", dest->dir, strerror(errno));
+    return false;
 }
 
 static enum tool_exit run(struct tool *tool)
 {
+    struct dest dest;
+    if (!dest_open(&dest, tool, disk_real()))
+        return TOOL_UNABLE;
     struct copy *copy = mem_zero(sizeof(*copy));
     struct buf error = {0};
     struct lock *lock = NULL;
@@ -162,16 +170,17 @@ static enum tool_exit run(struct tool *tool)
     enum tool_exit code = TOOL_UNABLE;
     copy->tool = tool;
     copy->needs_base = tool_option(tool, "--full") != NULL;
-    backup_writer_init(&copy->writer, disk_real(), tool->operand, &copy->manifest);
+    backup_writer_init(&copy->writer, dest.storage, dest.dir, &copy->manifest);
+    source_add_addresses(&copy->source, tool_option(tool, "--nodes"));
     if (read_duration(tool, "--keep", &copy->keep_us, &error) &&
         read_duration(tool, "--interval", &interval_us, &error) &&
-        (copy->source.client = client_new(tool, &error)) != NULL &&
-        lock_directory(tool->operand, &lock, &error))
+        (copy->source.client = client_new(tool, &error)) != NULL && lock_dest(&dest, &lock, &error))
         code = back_up(copy, interval_us, &error);
     if (code != TOOL_OK)
         (void)tool_fail_with(tool, code, &error);
     buf_free(&error);
     lock_release(lock);
+    dest_close(&dest);
     client_free(copy->source.client);
     source_fini(&copy->source);
     backup_writer_fini(&copy->writer);
@@ -181,6 +190,9 @@ static enum tool_exit run(struct tool *tool)
 }
 
 static const struct tool_option options[] = {
+    {.name = "--nodes",
+     .value = "LIST",
+     .help = "HOST:PORT,... of other nodes, in case the first one fails"},
     {.name = "--follow", .help = "continue to copy new changes, until SIGINT or SIGTERM"},
     {.name = "--interval", .value = "DURATION", .help = "the pause of --follow (default: 1s)"},
     {.name = "--full", .help = "copy all data again, as a new base"},
@@ -192,8 +204,9 @@ static const struct tool_option options[] = {
 
 const struct tool_command backup_command = {
     .name = "backup",
-    .summary = "copy a running cluster to a directory",
+    .summary = "copy a running cluster to a directory or to S3",
     .description =
+        "DEST is a directory, or s3://BUCKET/PREFIX with the variables of AWS.\n"
         "The first call copies all data as they are at one moment: a base. A later call\n"
         "with the same DEST copies only the changes since then. It takes a new base if\n"
         "no node has all these changes. Any node of the cluster can be used.\n"

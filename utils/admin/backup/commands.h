@@ -6,10 +6,21 @@
 
 extern const struct tool_command backup_command, verify_command, restore_command;
 
+/* The operand DEST: a directory, or a prefix in a bucket. */
+struct dest {
+    char *dir; /* without a final slash */
+    struct backup_storage storage;
+    struct bucket *bucket; /* NULL for a directory */
+};
+
+/* Uses `disk` for a directory. Returns false, after tool_fail, if the operand is malformed. */
+MUST_USE bool dest_open(struct dest *dest, struct tool *tool, struct disk *disk);
+void dest_close(struct dest *dest);
+
 /* Like backup_manifest_read, but a manifest without a chain is BACKUP_ABSENT. The caller calls
  * backup_manifest_fini in each case. */
-MUST_USE enum backup_err read_complete_manifest(const char *dir, struct backup_manifest *out,
-                                                struct buf *error);
+MUST_USE enum backup_err read_complete_manifest(const struct dest *dest,
+                                                struct backup_manifest *out, struct buf *error);
 
 /* Returns the exit code for an error of src/ops/backup/. */
 static inline enum tool_exit exit_code_of(enum backup_err err)

@@ -5,6 +5,7 @@
 
 #include <inttypes.h>
 
+#include "base/codec/cluster_id.h"
 #include "base/util/mutants.h"
 
 /* --follow writes up to one file per interval. A new base limits the size of a directory. */
@@ -29,30 +30,42 @@ static const struct backup_chain *newest_chain(const struct copy *copy)
     return &copy->manifest.chains[copy->manifest.chain_count - 1];
 }
 
+/* A cluster that a restore or a recovery has made may follow its predecessor. But two such clusters
+ * must not take turns, or a restore would get the data of either. */
+static enum copy_result check_cluster(const struct copy *copy, bool continues, struct buf *error)
+{
+    const struct source_cut *cut = &copy->source.cut;
+    const struct backup_chain *newest = newest_chain(copy);
+    if (newest->cluster_id == cut->cluster_id && newest->shard_count == cut->shard_count)
+        return COPY_DONE;
+    bool is_successor = cluster_ids_are_related(newest->cluster_id, cut->cluster_id);
+    for (const struct backup_chain *chain = copy->manifest.chains; chain < newest; chain++)
+        is_successor &= chain->cluster_id != cut->cluster_id;
+    if (is_successor && !continues)
+        return COPY_DONE;
+    buf_printf(
+        error,
+        "%s has the backup of cluster %016" PRIx64 ", but %s belongs to cluster %016" PRIx64 "%s",
+        copy->writer.dir, newest->cluster_id, client_address(copy->source.client), cut->cluster_id,
+        is_successor ? ", which was restored or recovered" : "; use another directory");
+    return is_successor ? COPY_GAP : COPY_PROBLEM;
+}
+
 /* The first manifest has no chain. It shows that the files of the first base are ours to
  * replace. */
 static enum copy_result adopt_cluster(struct copy *copy, struct buf *error)
 {
     const struct source_cut *cut = &copy->source.cut;
     struct backup_manifest *manifest = &copy->manifest;
-    if (manifest->chain_count > 0 &&
-        (manifest->cluster_id != cut->cluster_id || manifest->shard_count != cut->shard_count)) {
-        buf_printf(error,
-                   "%s has the backup of cluster %016" PRIx64 ", but %s belongs to cluster "
-                   "%016" PRIx64 "; use another directory",
-                   copy->writer.dir, manifest->cluster_id, client_address(copy->source.client),
-                   cut->cluster_id);
-        return COPY_PROBLEM;
-    }
     if (cut->cluster_version > manifest->cluster_version)
         manifest->cluster_version = cut->cluster_version;
     manifest->slot_rules = cut->slot_rules;
-    if (manifest->chain_count > 0)
-        return COPY_DONE;
     manifest->cluster_id = cut->cluster_id;
     manifest->shard_count = cut->shard_count;
+    if (manifest->chain_count > 0)
+        return COPY_DONE;
     return result_of_files(
-        backup_manifest_write(copy->writer.disk, copy->writer.dir, manifest, error));
+        backup_manifest_write(copy->writer.storage, copy->writer.dir, manifest, error));
 }
 
 static enum copy_result read_stream(struct copy *copy, const char *what,
@@ -217,6 +230,8 @@ static enum copy_result copy_from_node(struct copy *copy, bool continues, struct
     buf_clear(error);
     bool takes_base = !continues || is_base_due(copy);
     enum copy_result result = result_of_source(source_begin(&copy->source, takes_base, error));
+    if (result == COPY_DONE && copy->manifest.chain_count > 0)
+        result = check_cluster(copy, continues, error);
     if (result == COPY_DONE)
         result = adopt_cluster(copy, error);
     if (result == COPY_DONE)

@@ -1,6 +1,5 @@
 #include "prune.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -20,22 +19,23 @@ static uint64_t number_in(const char *name, const char *prefix, const char *suff
     return strtoull(digits, NULL, 10);
 }
 
-bool prune_finds_chains(struct disk *disk, const char *dir)
+bool prune_finds_chains(struct backup_storage storage, const char *dir)
 {
     struct buf names = {0};
-    bool finds = disk->ops->list_dir(disk, dir, &names) != DISK_OK;
+    bool finds = storage.ops->list_dir(storage.context, dir, &names) != DISK_OK;
     for (const char *name = NULL; (name = path_next_name(&names, name)) != NULL;)
         finds |= number_in(name, "chain-", "") != 0;
     buf_free(&names);
     return finds;
 }
 
-bool prune_finds_all_files(struct disk *disk, const char *dir, const struct backup_chain *chain)
+bool prune_finds_all_files(struct backup_storage storage, const char *dir,
+                           const struct backup_chain *chain)
 {
     struct buf names = {0}, path = {0};
     uint64_t count = 0;
-    enum disk_err err =
-        disk->ops->list_dir(disk, backup_chain_path(&path, dir, chain->number), &names);
+    enum disk_err err = storage.ops->list_dir(storage.context,
+                                              backup_chain_path(&path, dir, chain->number), &names);
     for (const char *name = NULL; (name = path_next_name(&names, name)) != NULL;) {
         uint64_t number = number_in(name, "", "");
         count += number != 0 && number <= chain->file_count;
@@ -45,18 +45,20 @@ bool prune_finds_all_files(struct disk *disk, const char *dir, const struct back
     return err == DISK_OK && count == chain->file_count;
 }
 
-static bool delete_files_after(struct disk *disk, const char *chain_dir, uint64_t kept_count,
-                               struct buf *error)
+static bool delete_files_after(struct backup_storage storage, const char *chain_dir,
+                               uint64_t kept_count, struct buf *error)
 {
     struct buf names = {0}, path = {0};
     bool is_done = true;
-    (void)disk->ops->list_dir(disk, chain_dir, &names); /* verify reports an unreadable chain */
+    (void)storage.ops->list_dir(storage.context, chain_dir,
+                                &names); /* verify reports an unreadable chain */
     for (const char *name = NULL; (name = path_next_name(&names, name)) != NULL;) {
         if (!is_done || (number_in(name, "", "") <= kept_count && number_in(name, "", ".tmp") == 0))
             continue;
-        is_done = disk->ops->remove(disk, path_join(&path, chain_dir, name)) == DISK_OK;
+        is_done =
+            storage.ops->remove(storage.context, path_join(&path, chain_dir, name)) == DISK_OK;
         if (!is_done)
-            buf_printf(error, "%s: %s", (const char *)path.data, strerror(errno));
+            buf_printf(error, "%s: %s", (const char *)path.data, backup_storage_reason(storage));
     }
     buf_free(&path);
     buf_free(&names);
@@ -72,20 +74,20 @@ static const struct backup_chain *find_chain(const struct backup_manifest *manif
     return NULL;
 }
 
-bool prune_files(struct disk *disk, const char *dir, const struct backup_manifest *manifest,
-                 struct buf *error)
+bool prune_files(struct backup_storage storage, const char *dir,
+                 const struct backup_manifest *manifest, struct buf *error)
 {
     struct buf names = {0}, path_text = {0};
-    bool is_done = disk->ops->list_dir(disk, dir, &names) == DISK_OK;
+    bool is_done = storage.ops->list_dir(storage.context, dir, &names) == DISK_OK;
     if (!is_done)
-        buf_printf(error, "%s: %s", dir, strerror(errno));
+        buf_printf(error, "%s: %s", dir, backup_storage_reason(storage));
     for (const char *name = NULL; (name = path_next_name(&names, name)) != NULL;) {
         uint64_t number = number_in(name, "chain-", "");
         if (number == 0 || !is_done)
             continue;
         const struct backup_chain *chain = find_chain(manifest, number);
         const char *path = backup_chain_path(&path_text, dir, number);
-        is_done = delete_files_after(disk, path, chain == NULL ? 0 : chain->file_count, error);
+        is_done = delete_files_after(storage, path, chain == NULL ? 0 : chain->file_count, error);
         if (chain == NULL)
             (void)rmdir(path); /* fails if the user has put files there */
     }

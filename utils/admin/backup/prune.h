@@ -5,12 +5,13 @@
 #include "ops/backup/manifest.h"
 
 /* Returns whether the directory has the files of any chain. */
-bool prune_finds_chains(struct disk *disk, const char *dir);
+bool prune_finds_chains(struct backup_storage storage, const char *dir);
 
 /* Returns whether each file of the chain exists. Does not read the files. */
-bool prune_finds_all_files(struct disk *disk, const char *dir, const struct backup_chain *chain);
+bool prune_finds_all_files(struct backup_storage storage, const char *dir,
+                           const struct backup_chain *chain);
 
 /* Deletes the files that the manifest does not count: dropped chains, and the remains of an
  * interrupted backup. REQUIRES: this manifest is durable. On false, appends a line to `error`. */
-MUST_USE bool prune_files(struct disk *disk, const char *dir,
+MUST_USE bool prune_files(struct backup_storage storage, const char *dir,
                           const struct backup_manifest *manifest, struct buf *error);

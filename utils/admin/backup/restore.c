@@ -33,7 +33,9 @@ enum { RESTORED_NODE = 1 };
 struct restoration {
     struct tool *tool;
     const char *dir;
+    struct dest dest;
     struct backup_manifest manifest;
+    const struct backup_chain *chain; /* the newest one that covers the time */
     uint64_t time_us, shard_count;
     struct slot_rules slot_rules;
     struct lock *lock;
@@ -59,7 +61,8 @@ static enum tool_exit choose_time(struct restoration *work)
                    text);
         return TOOL_UNABLE;
     }
-    if (backup_manifest_find_chain(manifest, work->time_us, NULL) != NULL)
+    work->chain = backup_manifest_find_chain(manifest, work->time_us, NULL);
+    if (work->chain != NULL)
         return TOOL_OK;
     buf_printf(&work->error,
                "the backup does not cover %s; it begins at %s and ends at %s, and "
@@ -74,9 +77,11 @@ static enum tool_exit choose_slot_rules(struct restoration *work)
 {
     const char *groups = tool_option(work->tool, "--key-group");
     size_t count = groups != NULL && strcmp(groups, "default") != 0;
-    struct slot_setting setting = {.rules = work->manifest.slot_rules};
+    struct slot_setting setting = {.rules = work->chain->slot_rules};
     if (groups != NULL && !slot_setting_parse(&groups, count, false, &setting, &work->error))
         return TOOL_UNABLE;
+    if (work->shard_count == 0)
+        work->shard_count = work->chain->shard_count;
     work->slot_rules = slot_setting_choose(&setting, work->shard_count);
     return TOOL_OK;
 }
@@ -234,8 +239,8 @@ static enum tool_exit fold_chain(struct restoration *work, const struct backup_c
     bool is_folded = true;
     char until[TOOL_TIME_SIZE];
     backup_fold_free(work->fold);
-    work->fold = backup_fold_new(&options, (uint32_t)work->manifest.shard_count);
-    backup_reader_init(&reader, disk_read_only(), work->tool->operand, &work->manifest, chain);
+    work->fold = backup_fold_new(&options, (uint32_t)work->chain->shard_count);
+    backup_reader_init(&reader, work->dest.storage, work->dest.dir, chain);
     while (err == BACKUP_OK && is_folded && backup_reader_has_file(&reader) &&
            reader.until_us < work->time_us) {
         err = backup_reader_read_file(&reader, &work->error);
@@ -258,7 +263,9 @@ static enum tool_exit fold(struct restoration *work)
     const struct backup_chain *chain = NULL;
     enum tool_exit code = TOOL_PROBLEM;
     while (code == TOOL_PROBLEM &&
-           (chain = backup_manifest_find_chain(&work->manifest, work->time_us, chain)) != NULL) {
+           (chain = backup_manifest_find_chain(&work->manifest, work->time_us, chain)) != NULL &&
+           chain->cluster_id == work->chain->cluster_id &&
+           chain->shard_count == work->chain->shard_count) {
         if (work->error.size > 0)
             tool_note(work->tool, "%.*s; using an older base", (int)work->error.size,
                       (const char *)work->error.data);
@@ -272,7 +279,7 @@ static enum tool_exit check_import(struct restoration *work)
 {
     char time[TOOL_TIME_SIZE];
     if (!backup_restore_finds_incomplete_import(backup_fold_sources(work->fold),
-                                                (uint32_t)work->manifest.shard_count))
+                                                (uint32_t)work->chain->shard_count))
         return TOOL_OK;
     buf_printf(&work->error, "at %s, an import from Redis was incomplete; choose another --time",
                tool_format_time(work->time_us, time));
@@ -307,7 +314,7 @@ static enum tool_exit build(struct restoration *work)
                                           .shards = (uint32_t)work->shard_count,
                                           .slot_rules = work->slot_rules,
                                           .version = work->manifest.cluster_version,
-                                          .former_cluster_id = work->manifest.cluster_id,
+                                          .former_cluster_id = work->chain->cluster_id,
                                           .self = {.node = RESTORED_NODE},
                                           .stamp_us = choose_start_time_us(work),
                                           .report_progress = report_writing,
@@ -317,11 +324,11 @@ static enum tool_exit build(struct restoration *work)
     work->loader = bulk_loader_new(&options);
     struct backup_restore copy = {
         .sources = backup_fold_sources(work->fold),
-        .shard_count = (uint32_t)work->manifest.shard_count,
+        .shard_count = (uint32_t)work->chain->shard_count,
         .time_us = options.stamp_us,
         .loader = work->loader,
         .changes_slots =
-            memcmp(&work->slot_rules, &work->manifest.slot_rules, sizeof(work->slot_rules)) != 0,
+            memcmp(&work->slot_rules, &work->chain->slot_rules, sizeof(work->slot_rules)) != 0,
         .report_progress = report_copying,
         .context = work->tool};
     if (!backup_restore_copy(&copy, &work->error))
@@ -370,9 +377,8 @@ static enum tool_exit restore(struct restoration *work)
                                                                     build,
                                                                     mark_finished};
     enum tool_exit code =
-        exit_code_of(read_complete_manifest(work->tool->operand, &work->manifest, &work->error));
-    if (work->shard_count == 0)
-        work->shard_count = work->manifest.shard_count;
+        exit_code_of(read_complete_manifest(&work->dest, &work->manifest, &work->error));
+
     for (size_t i = 0; code == TOOL_OK && i < COUNT_OF(steps); i++)
         code = steps[i](work);
     return code;
@@ -381,7 +387,8 @@ static enum tool_exit restore(struct restoration *work)
 static enum tool_exit run(struct tool *tool)
 {
     struct restoration work = {.tool = tool, .dir = tool_option(tool, "--dir")};
-    if (!tool_number_option(tool, "--shards", 1, BACKUP_SHARDS_MAX, &work.shard_count))
+    if (!tool_number_option(tool, "--shards", 1, BACKUP_SHARDS_MAX, &work.shard_count) ||
+        !dest_open(&work.dest, tool, disk_read_only()))
         return TOOL_UNABLE;
     enum tool_exit code = restore(&work);
     if (code == TOOL_OK)
@@ -391,6 +398,7 @@ static enum tool_exit run(struct tool *tool)
     bulk_loader_free(work.loader);
     backup_fold_free(work.fold);
     lock_release(work.lock);
+    dest_close(&work.dest);
     backup_manifest_fini(&work.manifest);
     return code;
 }

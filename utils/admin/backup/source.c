@@ -4,6 +4,16 @@
 
 #include "base/util/number.h"
 
+void source_add_addresses(struct source *source, const char *list)
+{
+    for (struct bytes rest = bytes_of_string(list != NULL ? list : ""); rest.size > 0;) {
+        buf_append(&source->addresses, bytes_take_until(&rest, ','));
+        buf_append_u8(&source->addresses, 0);
+        source->address_count = ++source->given_count;
+    }
+    source->given_size = source->addresses.size;
+}
+
 void source_fini(struct source *source)
 {
     buf_free(&source->addresses);
@@ -77,8 +87,8 @@ static bool parse_cut(const struct client_reply *reply, struct source_cut *cut)
 
 static void keep_addresses(struct source *source, const struct client_reply *members)
 {
-    buf_clear(&source->addresses);
-    source->address_count = members->count;
+    source->addresses.size = source->given_size;
+    source->address_count = source->given_count + members->count;
     for (size_t i = 0; i < members->count; i++) {
         buf_append(&source->addresses, members->elements[i].text);
         buf_append_u8(&source->addresses, 0);

@@ -29,12 +29,15 @@ struct source {
     /* The members of the cluster, each with a terminating 0, from the last BACKUP BEGIN. */
     struct buf addresses;
     size_t address_count;
+    size_t given_count, given_size; /* of the addresses of the operator, which precede them */
     size_t node; /* the node in use. 0: the one of -u; otherwise the position of an address + 1 */
     struct source_cut cut;
     struct buf input;  /* received bytes of the stream */
     struct bytes rest; /* the part of `input` that was not returned yet */
 };
 
+/* Adds "HOST:PORT,..."; NULL is legal. REQUIRES: source_begin was not called yet. */
+void source_add_addresses(struct source *source, const char *list);
 void source_fini(struct source *source);
 
 /* Returns how often source_use_next_node can be called until the first node is in use again. */

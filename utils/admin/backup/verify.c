@@ -19,6 +19,7 @@ enum {
 
 struct verification {
     struct tool *tool;
+    struct dest dest;
     struct backup_manifest manifest;
     uint64_t *until_us; /* for each chain, the last time that can be restored; 0: none */
     uint64_t file_count, done_size, total_size;
@@ -65,7 +66,7 @@ static uint64_t verify_chain(struct verification *check, const struct backup_cha
 {
     struct backup_reader reader;
     struct backup_section section;
-    backup_reader_init(&reader, disk_read_only(), check->tool->operand, &check->manifest, chain);
+    backup_reader_init(&reader, check->dest.storage, check->dest.dir, chain);
     while (backup_reader_has_file(&reader)) {
         enum backup_err err = backup_reader_read_file(&reader, &check->problems);
         if (err != BACKUP_OK)
@@ -91,7 +92,7 @@ static int compare_times(const void *a, const void *b)
 static void verify(struct verification *check)
 {
     struct backup_manifest *manifest = &check->manifest;
-    enum backup_err err = read_complete_manifest(check->tool->operand, manifest, &check->problems);
+    enum backup_err err = read_complete_manifest(&check->dest, manifest, &check->problems);
     if (err != BACKUP_OK) {
         add_problem(check, err);
         return;
@@ -120,7 +121,10 @@ static void print_text(const struct verification *check)
     for (size_t i = 0; i < check->problem_count; i++, problem += strlen(problem) + 1)
         printf("problem: %s\n", problem);
     printf("%s: %" PRIu64 " files, %" PRIu64 " bytes\n",
-           check->code == TOOL_OK ? "intact" : "NOT INTACT", check->file_count, check->total_size);
+           check->code == TOOL_OK       ? "intact"
+           : check->code == TOOL_UNABLE ? "NOT VERIFIED"
+                                        : "NOT INTACT",
+           check->file_count, check->total_size);
 }
 
 static void print_json(const struct verification *check)
@@ -159,7 +163,10 @@ static void print_json(const struct verification *check)
 static enum tool_exit run(struct tool *tool)
 {
     struct verification check = {.tool = tool};
+    if (!dest_open(&check.dest, tool, disk_read_only()))
+        return TOOL_UNABLE;
     verify(&check);
+    dest_close(&check.dest);
     if (tool->is_json)
         print_json(&check);
     else
