@@ -2,6 +2,8 @@
 
 import json
 import os
+import socket
+import struct
 
 import pytest
 
@@ -44,6 +46,7 @@ def test_no_password_is_recorded_even_in_the_wrong_place(tmp_path):
     with Server(audit_log=tmp_path / "audit") as server, server.client() as client:
         for request in ("AUTH hunter2 default", "ACL SETUSER app on >hunter2 +@read",
                         "AUTH app hunter22", "HELLO 3 AUTH app hunter22", "ACL SETUSER app hunter2",
+                        "ACL SETUSER app > -hunter2", "REPLICAOF redis://u:hunter2@h x",
                         "ACL SETUSER >hunter2", "CONFIG SET masterauth hunter2 hz 11",
                         "CONFIG SET requirpass hunter2", "CONFIG SET hz requirepass hunter2",
                         f"ACCESSKEY CREATE app {'K' * 20} hunter2{'s' * 33}"):
@@ -55,6 +58,25 @@ def test_no_password_is_recorded_even_in_the_wrong_place(tmp_path):
         same(summary(server, "app"), ["login denied"] * 2)
         assert {"acl|setuser app on (redacted) +@read accepted",
                 "config|set masterauth (redacted) hz 11 accepted"} < set(summary(server, "default"))
+
+
+def test_neither_a_login_nor_padding_nor_a_reset_hides_who_has_done_what():
+    with Cluster(3) as nodes:
+        node = nodes[nodes.leader() % 3 + 1]
+        with node.client() as client:
+            ask(client, ("ACL", "SETUSER", "a>b", *["~" + "\1" * 255] * 9, "on", "nopass"), "OK")
+            assert summary(node, "default")[-1].endswith("nopass continued")
+            client.pipeline(("MULTI",), ("EVAL", "redis.call('swapdb', 0, 1)", 0),
+                            ("AUTH", "a>b", "x"), ("EXEC",))
+            same(summary(node, "default")[-1], "swapdb 0 1 in script")
+
+        def has_line():
+            with socket.create_connection(("127.0.0.1", node.port)) as link:
+                link.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                link.sendall(b"AUTH nobody x\r\n")
+            return len(summary(node, "(unknown)")) >= 5
+        wait_for(has_line)
+        same({line["address"].split(":")[0] for line in lines(node)}, {"127.0.0.1"})
 
 
 def test_a_renamed_command_is_recorded_and_the_log_needs_a_permission():

@@ -349,6 +349,7 @@ def test_a_restored_cluster_begins_a_new_chain_and_no_other_one_does(tmp_path):
             for original, words in ((new, ()), (old, ("--time", until))):
                 with restored(dest, *words) as copy:
                     same(content(copy), content(original))
+            admin("backup", "-u", url(new), dest, "--full", "--keep", "1ms", code=0)
         for other in (old, stranger):
             assert "use another directory" in admin("backup", "-u", url(other), dest, code=1).stderr
 

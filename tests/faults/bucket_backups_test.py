@@ -126,7 +126,7 @@ def test_a_chain_is_continued_restored_and_dropped(bucket, node):
     for number in range(10, 1020):  # more remains than one list has
         bucket.s3.put_object(Bucket=bucket.name, Key=f"{PREFIX}/chain-00000001/{number:08}")
     bucket.back_up(node)
-    assert len(bucket.names()) < 10
+    assert len(bucket.names()) == 1000, "a late delete could hit a later file with such a name"
     for _ in range(2):
         bucket.back_up(node, "--full", "--keep", "1ms")
     same(bucket.names(), ["MANIFEST", "chain-00000002/00000001", "chain-00000003/00000001"])
@@ -159,10 +159,10 @@ def test_a_backup_that_ends_at_any_change_leaves_the_earlier_one(bucket, node):
         put(node, "new")
         bucket.answer = answer
         has_failed = "error" in bucket.back_up(node, "--full", "--keep", "1ms", code=None)
-        same(bucket.restored_value(), b"old" if allowed < 2 else b"new")
+        same(bucket.restored_value(), b"old" if allowed < 3 else b"new")
         if not has_failed:
             break
-    assert 4 < allowed < 99, "a log, a base and their manifests must be followed by deletes"
+    assert 5 < allowed < 99, "a log, a base and their manifests must be followed by deletes"
 
 
 def test_an_upload_that_outlasts_its_lease_does_not_replace_the_file_of_another(bucket, node):
@@ -186,6 +186,26 @@ def test_an_upload_that_outlasts_its_lease_does_not_replace_the_file_of_another(
         may_go_on.set()
         assert "another backup" in slow.result()["error"]
     same(bucket.restored_value(), b"third")
+
+
+def test_a_late_manifest_is_fenced_out(bucket, node):
+    """It arrives when the next backup is about to replace the file that it counts."""
+    def hold(handler):
+        if b" files 2 " not in handler.body:
+            return handler.forward()
+        held.extend([bucket.minio, "PUT", handler.path, handler.body, dict(handler.headers)])
+        return 403, b"", ""
+
+    def deliver(handler):
+        if handler.command == "PUT" and "chain-" in handler.path:
+            statuses.add(request(*held)[0])
+        return handler.forward()
+    held, statuses = [], set()
+    bucket.back_up(node)
+    for value, bucket.answer, code in (("second", hold, 2), ("third", deliver, 0)):
+        put(node, value)
+        bucket.back_up(node, code=code)
+    same((statuses, bucket.restored_value()), ({412}, b"third"))
 
 
 def test_each_mistake_is_named(bucket, node):

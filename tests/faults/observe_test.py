@@ -139,7 +139,8 @@ def test_a_command_runs_at_another_node_with_the_rights_of_the_user_on_both():
         nodes[1].words += [*rights, "+client|list"]
         nodes[2].words += [*rights, "+slowlog|get"]
         nodes.start(1, 2, 3)
-        wait_until_ok(nodes[1])
+        wait_for_health(nodes[1], lambda health: codes(health) == {
+            ("users-differ", 2), ("users-differ", 3), ("no-backup", None)}, "a complete cluster")
         check_commands_at_other_node(nodes)
         check_permissions(nodes)
 

@@ -27,6 +27,8 @@ def problem(health, code):
 def test_other_passwords_and_settings_of_a_node_are_found_and_scraped():
     with Cluster(3, start=False) as nodes:
         nodes[1].directives["http-port"] = free_port()
+        for number, rules in ((1, ">x >y ~a ~b"), (2, ">y >x ~a ~b"), (3, ">x >y ~b ~a")):
+            nodes[number].words += ["--user", "ops", "on", *rules.split()]
         nodes[2].directives["maxmemory"] = "1gb"
         nodes[3].directives["notify-keyspace-events"] = "KEA"
         nodes.start_all()
@@ -110,10 +112,12 @@ def presented(server, files):
 
 
 @pytest.mark.parametrize("kind, reason", [("half", "tls-key-file"), ("expired", "has expired"),
+                                          ("server", "also clientAuth"),
                                           ("foreign", "other nodes would refuse it")])
 def test_changed_certificates_are_loaded_unless_they_are_bad(files, kind, reason):
     files.make_authority("other")
     files.make(kind, authority="other" if kind == "foreign" else "ca",
+               usage="serverAuth" if kind == "server" else None,
                days=(-2, -1) if kind == "expired" else (0, 2))
     with Cluster(1, tls_cluster="yes", **with_tls(files)) as nodes:
         install(files, kind, ["crt"] if kind == "half" else ["crt", "key"])

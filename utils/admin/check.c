@@ -43,7 +43,7 @@ static struct bytes host_of(const struct client_reply *node)
     struct bytes host = client_field(node, "address")->text;
     while (host.size > 0 && host.data[host.size - 1] != ':')
         host.size--;
-    return host;
+    return bytes_start_with(host, BYTES_LITERAL("127.")) ? BYTES_LITERAL("localhost:") : host;
 }
 
 /* Returns whether a majority of the voters remains after the loss of any one host. */
@@ -120,8 +120,8 @@ static const struct item {
      "durability.md"},
     {"eviction", "no key is evicted", "CONFIG GET maxmemory-policy", contains, "noeviction",
      "Set maxmemory-policy noeviction.", "memory.md"},
-    {"backup", "there is a recent backup", "OBSERVE HEALTH", has_backup, "backup-overdue",
-     "Run quoin-admin backup regularly.", "backup.md"},
+    {"backup", "there is a backup, and it is not overdue", "OBSERVE HEALTH", has_backup,
+     "backup-overdue", "Run quoin-admin backup regularly.", "backup.md"},
     {"passwords", "each user needs a password", "ACL LIST", no_user_has, "on nopass ",
      "Set requirepass on all nodes, and give no user the rule nopass.", "security.md"},
     {"client-tls", "all ports for clients use TLS", "CONFIG GET *port *-tls", encrypts_all_ports,

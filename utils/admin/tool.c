@@ -87,7 +87,7 @@ static int parse_option(struct tool *tool, const char *word, const char *next)
     else if (tool_option(tool, option->name) != NULL)
         problem = "is given twice";
     else if (option->value != NULL && value == NULL)
-        problem = "needs a value";
+        problem = "needs a value; see --help";
     else if (option->value == NULL && *end == '=')
         problem = "takes no value";
     if (problem != NULL) {

@@ -74,7 +74,12 @@ static bool get_peer_address(const struct conn *conn, struct sockaddr_storage *a
     *address = (struct sockaddr_storage){0};
     if (conn->is_unix)
         return getsockname(conn->source.fd, (struct sockaddr *)address, &size) == 0;
-    return getpeername(conn->source.fd, (struct sockaddr *)address, &size) == 0;
+    if (getpeername(conn->source.fd, (struct sockaddr *)address, &size) == 0)
+        return true;
+    /* The last requests of a peer that has reset its connection are still executed. This option has
+     * its address even then, but needs the exact size. */
+    return getsockname(conn->source.fd, (struct sockaddr *)address, &size) == 0 &&
+           getsockopt(conn->source.fd, SOL_SOCKET, SO_PEERNAME, address, &size) == 0;
 }
 
 static bool get_local_address(const struct conn *conn, struct sockaddr_storage *address)

@@ -69,8 +69,9 @@ void tls_free(struct tls *tls); /* NULL is legal; existing sessions are not affe
 /* When an own certificate and all its authorities are valid, in seconds since 1970. */
 struct tls_validity {
     int64_t begin_s, end_s;
-    int64_t life_s;  /* of the certificate that ends first */
-    bool is_trusted; /* An authority of the files has signed it. */
+    int64_t lifetime_s;                /* of the certificate that ends first */
+    bool is_trusted;                   /* An authority of the files has signed it. */
+    bool suits_servers, suits_clients; /* by its key usage */
 };
 
 /* Returns all zero if the files cannot be loaded. Blocks on file I/O. */

@@ -3,6 +3,7 @@
 #include <openssl/dh.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <openssl/x509v3.h>
 
 #include "base/util/words.h"
 
@@ -107,6 +108,9 @@ static struct tls_validity validity_of(SSL_CTX *context)
     ASSERT(ok == 1);
     X509_STORE_CTX_set_verify_cb(check, accept_any_time);
     struct tls_validity validity = {.is_trusted = X509_verify_cert(check) == 1};
+    X509 *own = SSL_CTX_get0_certificate(context);
+    validity.suits_servers = X509_check_purpose(own, X509_PURPOSE_SSL_SERVER, 0) == 1;
+    validity.suits_clients = X509_check_purpose(own, X509_PURPOSE_SSL_CLIENT, 0) == 1;
     chain = X509_STORE_CTX_get0_chain(check);
     for (int i = 0; i < sk_X509_num(chain); i++) {
         int64_t begin_s = seconds_of(X509_get0_notBefore(sk_X509_value(chain, i)));
@@ -114,7 +118,7 @@ static struct tls_validity validity_of(SSL_CTX *context)
         validity.begin_s = begin_s > validity.begin_s ? begin_s : validity.begin_s;
         if (i == 0 || end_s < validity.end_s) {
             validity.end_s = end_s;
-            validity.life_s = end_s - begin_s;
+            validity.lifetime_s = end_s - begin_s;
         }
     }
     X509_STORE_CTX_free(check);

@@ -89,6 +89,10 @@ static bool parse_body(struct parser *parser, uint64_t *row_format,
     manifest->cluster_version = (uint16_t)version;
     if (version > UINT16_MAX || !parse_slot_rules(parser, "\nslots ", &manifest->slot_rules))
         return false;
+    if (continues_with(parser, "\nrun "))
+        manifest->run = read_number(parser, "\nrun ");
+    for (size_t i = 0; i < BACKUP_FORMER_MAX && continues_with(parser, "\nformer "); i++)
+        manifest->former_ids[i] = read_number(parser, "\nformer ");
     while (continues_with(parser, "\nshard ") && manifest->shard_count < BACKUP_SHARDS_MAX) {
         struct backup_position *position = &manifest->positions[manifest->shard_count];
         if (read_number(parser, "\nshard ") != manifest->shard_count++)
@@ -182,6 +186,10 @@ static void append_text(struct buf *text, const struct backup_manifest *manifest
                BACKUP_FORMAT, manifest->cluster_id, STORE_FORMAT, manifest->cluster_version);
     slot_rules_append(text, &manifest->slot_rules);
     buf_append_string(text, "\n");
+    if (manifest->run != 0)
+        buf_printf(text, "run %" PRIu64 "\n", manifest->run);
+    for (size_t i = 0; i < BACKUP_FORMER_MAX && manifest->former_ids[i] != 0; i++)
+        buf_printf(text, "former %" PRIu64 "\n", manifest->former_ids[i]);
     for (uint64_t shard = 0; shard < manifest->shard_count; shard++) {
         const struct backup_position *position = &manifest->positions[shard];
         buf_printf(text, "shard %" PRIu64 " index %" PRIu64 " term %" PRIu64 " stamp %" PRIu64 "\n",

@@ -9,6 +9,7 @@
 enum {
     BACKUP_SHARDS_MAX = 1024,
     BACKUP_CHAINS_MAX = 10000,
+    BACKUP_FORMER_MAX = 16,
     BACKUP_NUMBER_MAX = 99999999, /* of a chain or a file; their names have eight digits */
 };
 
@@ -42,6 +43,8 @@ struct backup_manifest {
     uint64_t shard_count;
     uint16_t cluster_version; /* the highest one that a node has reported (base/util/version.h) */
     struct slot_rules slot_rules; /* for a restore into several shards */
+    uint64_t run; /* A writer raises it to fence out the late writes of earlier ones. */
+    uint64_t former_ids[BACKUP_FORMER_MAX]; /* of the earlier clusters, newest first; 0: unused */
     struct backup_position positions[BACKUP_SHARDS_MAX];
     struct backup_chain *chains; /* oldest first; freed by backup_manifest_fini */
     size_t chain_count;

@@ -38,7 +38,7 @@ static const char *reason(void *context)
 
 struct backup_storage backup_storage_of_disk(struct disk *disk)
 {
-    static const struct backup_storage_ops ops = {read_file, replace_file, create_dir,
-                                                  list_dir,  remove_file,  reason};
+    static const struct backup_storage_ops ops = {
+        read_file, replace_file, create_dir, list_dir, remove_file, reason, .may_act_late = false};
     return (struct backup_storage){&ops, disk};
 }

@@ -14,6 +14,8 @@ struct backup_storage_ops {
                               struct buf *names); /* in any order */
     enum disk_err (*remove)(void *context, const char *path);
     const char *(*reason)(void *context); /* of the last error; valid until the next operation */
+    bool may_act_late; /* An operation may take effect after its failure, or after its process has
+                          ended. */
 };
 
 struct backup_storage {

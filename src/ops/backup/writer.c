@@ -118,6 +118,11 @@ static void copy_with_chain(const struct backup_writer *writer, struct backup_ma
     *copy = *old;
     copy->chains = NULL;
     copy->chain_count = 0;
+    if (old->chain_count > 0 && old->chains[old->chain_count - 1].cluster_id != old->cluster_id) {
+        memcpy(copy->former_ids + 1, old->former_ids,
+               sizeof(old->former_ids) - sizeof(*old->former_ids));
+        copy->former_ids[0] = old->chains[old->chain_count - 1].cluster_id;
+    }
     for (size_t i = 0; i < old->chain_count - !writer->is_new_chain; i++)
         backup_manifest_add_chain(copy, &old->chains[i]);
     backup_manifest_add_chain(copy, &writer->chain);

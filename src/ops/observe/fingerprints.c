@@ -21,7 +21,7 @@ static void append_keyed(struct buf *out, const char *name, const char *secret, 
     buf_printf(out, "%s:%" PRIu64 "\r\n", name, get_le64(code));
 }
 
-/* The hashes are added, because the order of the users has no meaning. */
+/* The hashes are added, because the order of users, passwords and patterns has no meaning. */
 static void append_users(const struct sessions *sessions, struct buf *out)
 {
     const struct config *config = sessions->config;
@@ -38,7 +38,8 @@ static void append_users(const struct sessions *sessions, struct buf *out)
         }
         buf_clear(&rules);
         acl_user_append_rules(&user->permissions, false, &rules);
-        sum += hash_bytes(buf_bytes(&rules), hash_bytes(name, 0));
+        for (struct bytes rest = buf_bytes(&rules); rest.size > 0;)
+            sum += hash_bytes(bytes_take_until(&rest, ' '), hash_bytes(name, 0));
     }
     buf_free(&rules);
     buf_printf(out, "stored_users:%" PRIu64 "\r\n", stored);

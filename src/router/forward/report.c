@@ -162,7 +162,7 @@ static bool is_requested(struct report_options options, const struct report_comm
         return false;
     return (command->flags & (REPORT_IS_OWN | REPORT_WAS_DENIED)) != 0 ||
            (options.flags & REPORT_FLAG_ALL) != 0 ||
-           ((options.flags & REPORT_FLAG_READS) != 0 && is_read) ||
+           ((options.flags & REPORT_FLAG_READS) != 0 && is_read) || command->is_audited ||
            command->busy_us >= options.slow_us;
 }
 

@@ -96,7 +96,8 @@ struct report_command {
     uint64_t busy_us;   /* of all `count` commands */
     struct bytes error; /* the code of an error that must be counted; empty: none */
     const struct bytes *argv;
-    int argc; /* 0: REPORT_IS_OWN, or a script has called an unknown command */
+    int argc;        /* 0: REPORT_IS_OWN, or a script has called an unknown command */
+    bool is_audited; /* Only for the writer: the command is not added to a sum. */
 };
 
 /* ---- the leader ---- */

@@ -15,7 +15,7 @@
 
 enum {
     TEXT_SIZE_MAX = 256,  /* of a name or an argument */
-    LINE_SIZE_MAX = 4096, /* Further arguments are only counted. */
+    LINE_SIZE_MAX = 4096, /* Further arguments are in the next line, or only counted. */
     /* Anybody can cause a refusal, so only so many are recorded at once, and then one per second.
      */
     REFUSALS_BURST = 100,
@@ -34,6 +34,26 @@ static bool is_first(const struct bytes *arguments, int at)
     return at == 0;
 }
 
+static bool lacks_login(const struct bytes *arguments, int at)
+{
+    return arguments[at].size == 0 || memchr(arguments[at].data, '@', arguments[at].size) == NULL;
+}
+
+static bool is_password_rule(struct bytes word)
+{
+    return word.size > 0 && word.data[0] != 0 && strchr("><#!", word.data[0]) != NULL;
+}
+
+/* Wrong quotes may have made one argument of several. */
+static bool has_word(struct bytes text, bool (*matches)(struct bytes word))
+{
+    while (text.size > 0) {
+        if (matches(bytes_take_until(&text, ' ')))
+            return true;
+    }
+    return false;
+}
+
 static bool is_user_or_permission(const struct bytes *arguments, int at)
 {
     static const char *const words[] = {
@@ -44,7 +64,8 @@ static bool is_user_or_permission(const struct bytes *arguments, int at)
         if (bytes_is_word(rule, words[i]))
             return true;
     }
-    if (rule.size == 0 || memchr(rule.data, '>', rule.size) != NULL)
+    if (rule.size == 0 || has_word(rule, is_password_rule) ||
+        (at > 1 && arguments[at - 1].size == 1 && is_password_rule(arguments[at - 1])))
         return false;
     return at == 0 || (rule.data[0] != 0 && strchr("+-~%&(", rule.data[0]) != NULL);
 }
@@ -52,7 +73,8 @@ static bool is_user_or_permission(const struct bytes *arguments, int at)
 static bool is_public_setting(const struct bytes *arguments, int at)
 {
     struct bytes name = arguments[at - at % 2];
-    return config_is_directive(name) && (at % 2 == 0 || !config_is_secret(name));
+    return config_is_directive(name) &&
+           (at % 2 == 0 || !(config_is_secret(name) || has_word(arguments[at], config_is_secret)));
 }
 
 static const struct action {
@@ -78,8 +100,8 @@ static const struct action {
     {"flushall", NULL},
     {"flushdb", NULL},
     {"swapdb", NULL},
-    {"replicaof", NULL},
-    {"slaveof", NULL},
+    {"replicaof", lacks_login},
+    {"slaveof", lacks_login},
     {"backup|begin", NULL},
     {"backup|end", NULL},
     {"save", NULL},
@@ -98,6 +120,8 @@ struct audit {
     uint64_t node_id;
     const struct command *commands[COUNT_OF(ACTIONS)]; /* NULL: the table lacks this one */
     struct refusals logins, denials;
+    const struct session *kept_session; /* see audit_keep_user */
+    struct buf kept_user;
     bool is_failing; /* The last line is not in the file. */
     bool is_torn;    /* The file ends within a line. */
     uint64_t last_id;
@@ -120,7 +144,10 @@ struct audit *audit_new(struct sessions *sessions, uint64_t node_id)
 
 void audit_free(struct audit *audit)
 {
-    for (size_t i = 0; audit != NULL && i < AUDIT_LINES_KEPT; i++)
+    if (audit == NULL)
+        return;
+    buf_free(&audit->kept_user);
+    for (size_t i = 0; i < AUDIT_LINES_KEPT; i++)
         buf_free(&audit->lines[i]);
     mem_free(audit);
 }
@@ -134,6 +161,11 @@ static const struct action *find_action(const struct session *session,
             return &ACTIONS[i];
     }
     return NULL;
+}
+
+bool audit_records(const struct session *session, const struct command *command)
+{
+    return audit_may_record(command) && find_action(session, command) != NULL;
 }
 
 /* ---- the file ---- */
@@ -211,19 +243,37 @@ static void end_line(struct audit *audit, struct buf *line)
 
 static struct bytes user_of(const struct session *session)
 {
+    if (session->sessions->audit->kept_session == session)
+        return buf_bytes(&session->sessions->audit->kept_user);
     return session->login.user == NULL ? (struct bytes){0} : buf_bytes(&session->login.user->name);
 }
 
+void audit_keep_user(struct audit *audit, const struct session *session)
+{
+    buf_clear(&audit->kept_user);
+    if (session != NULL)
+        buf_append(&audit->kept_user, user_of(session));
+    audit->kept_session = session;
+}
+
+/* A permitted change of users or settings is never cut, because padding could hide its point. */
 static struct buf *describe_request(const struct session *session, const struct action *action,
                                     const struct queued *request, const char *result)
 {
     struct buf *line = begin_line(session, user_of(session), action->name, result);
     int first = strchr(action->name, '|') != NULL ? 2 : 1, at = first;
     buf_append_string(line, ",\"arguments\":[");
-    for (; at < request->argc && line->size < LINE_SIZE_MAX; at++) {
+    bool is_whole = first == 2 && strcmp(result, "denied") != 0;
+    for (; at < request->argc && (is_whole || line->size < LINE_SIZE_MAX); at++) {
+        if (line->size >= LINE_SIZE_MAX) {
+            buf_append_u8(line, ']');
+            end_line(session->sessions->audit, line);
+            line = begin_line(session, user_of(session), action->name, "continued");
+            buf_append_string(line, ",\"arguments\":[");
+        }
         bool is_public =
             action->is_public == NULL || action->is_public(request->argv + first, at - first);
-        append_text(line, at == first ? "" : ",",
+        append_text(line, line->data[line->size - 1] == '[' ? "" : ",",
                     is_public ? request->argv[at] : BYTES_LITERAL("(redacted)"));
     }
     buf_append_u8(line, ']');

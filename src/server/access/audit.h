@@ -29,6 +29,12 @@ static inline bool audit_may_record(const struct command *command)
     return (command->flags & CMD_ADMIN) != 0 || command->acl_extra != NULL;
 }
 
+bool audit_records(const struct session *session, const struct command *command);
+
+/* Until the next call, the lines name the present user of this session; NULL ends this. An AUTH
+ * in a forwarded transaction does not change who has run its other commands. */
+void audit_keep_user(struct audit *audit, const struct session *session);
+
 void audit_record_request(const struct session *session, const struct queued *request);
 void audit_record_denial(const struct session *session, const struct queued *request);
 /* Only the code of the error is recorded, because its text may repeat a password. */

@@ -191,6 +191,7 @@ static bool add_to_report(const struct exec_inner *inner, unsigned flags)
         .error = inner->error,
         .argv = inner->argv,
         .argc = inner->command == NULL ? 0 : inner->argc,
+        .is_audited = inner->command != NULL && audit_records(inner->session, inner->command),
     };
     bool is_read = inner->command != NULL && (inner->command->flags & CMD_READONLY) != 0;
     report_add_command(report, &command, inner->command, is_read);

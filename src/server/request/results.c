@@ -10,6 +10,7 @@
 #include "exec/state/counters.h"
 #include "exec/state/leader.h"
 #include "exec/state/settings.h"
+#include "server/access/audit.h"
 #include "server/request/command_stats.h"
 #include "server/request/permissions.h"
 #include "server/request/requests.h"
@@ -402,6 +403,7 @@ bool results_complete_transaction(struct session *session, const struct origin_a
     struct bytes from_leader = answer->reply;
     struct replay replay = begin_awaited_replay(session, answer);
     size_t count, end_max = reply->out->size + exec_reply_size_max(session->sessions->exec);
+    audit_keep_user(session->sessions->audit, session);
     bool is_executed = resp_read_head(&from_leader, RESP_ARRAY, &count);
     if (is_executed)
         reply_array(reply, (size_t)request->queue_count);
@@ -427,6 +429,7 @@ bool results_complete_transaction(struct session *session, const struct origin_a
             key_counts_replace(reply, begin, element);
     }
     end_replay(&replay, NULL);
+    audit_keep_user(session->sessions->audit, NULL);
     record_outcome(&replay);
     return is_executed;
 }

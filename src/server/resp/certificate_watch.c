@@ -68,11 +68,15 @@ static bool load_changed_files(struct acceptor *acceptor, struct buf *error)
     struct tls_files files = tls_settings_files(config);
     struct tls_validity validity = tls_read_validity(&files);
     const char *problem = NULL;
-    if (validity.end_s != 0 && now_s(acceptor) >= validity.end_s)
+    if (validity.end_s == 0)
+        return tls_settings_load(acceptor, true, error); /* It names the invalid file. */
+    if (now_s(acceptor) >= validity.end_s)
         problem = "the certificate or its authority has expired";
     else if (now_s(acceptor) < validity.begin_s)
         problem = "the certificate is not valid yet";
-    else if (validity.end_s != 0 && !validity.is_trusted && links_use_tls(config))
+    else if (!validity.suits_servers || (!validity.suits_clients && links_use_tls(config)))
+        problem = "its usage must allow serverAuth, and with tls-cluster also clientAuth";
+    else if (!validity.is_trusted && links_use_tls(config))
         problem = "no authority of tls-ca-cert-file has signed it, so other nodes would refuse it";
     if (problem == NULL)
         return tls_settings_load(acceptor, true, error);
@@ -131,7 +135,7 @@ static void collect(void *context, struct metric_output *out)
     const struct acceptor *acceptor = context;
     struct tls_validity validity = acceptor->certificates.validity;
     int64_t left_s = validity.end_s - now_s(acceptor);
-    bool is_near_end = left_s < NEAR_END_S && left_s < validity.life_s / NEAR_END_SHARE;
+    bool is_near_end = left_s < NEAR_END_S && left_s < validity.lifetime_s / NEAR_END_SHARE;
     struct values values = {.state = is_near_end ? "expiring" : "valid",
                             .end_s = validity.end_s,
                             .has_refused = acceptor->certificates.refused_stamp != 0};

@@ -105,6 +105,11 @@ static enum tool_exit prepare_directory(struct copy *copy, struct buf *error)
         return exit_code_of(err);
     }
 
+    if (storage.ops->may_act_late) {
+        manifest->run++;
+        if (backup_manifest_write(storage, dir, manifest, error) != BACKUP_OK)
+            return TOOL_UNABLE;
+    }
     if (manifest->chain_count > 0 &&
         !prune_finds_all_files(storage, dir, &manifest->chains[manifest->chain_count - 1])) {
         tool_note(copy->tool, "%s: files of the last backup are missing; taking a new base", dir);
@@ -137,10 +142,11 @@ static bool read_duration(struct tool *tool, const char *name, uint64_t *out_us,
     return false;
 }
 
-static bool lock_dest(const struct dest *dest, struct lock **lock, struct buf *error)
+static bool lock_dest(const struct dest *dest, uint64_t pause_us, struct lock **lock,
+                      struct buf *error)
 {
     struct disk *disk = disk_real();
-    if (dest->bucket != NULL ? !bucket_lock(dest->bucket)
+    if (dest->bucket != NULL ? !bucket_lock(dest->bucket, pause_us / SECOND_US)
                              : disk_make_dir(disk, dest->dir) != DISK_OK) {
         buf_printf(error, "%s: %s", dest->dir, backup_storage_reason(dest->storage));
         return false;
@@ -174,7 +180,8 @@ static enum tool_exit run(struct tool *tool)
     source_add_addresses(&copy->source, tool_option(tool, "--nodes"));
     if (read_duration(tool, "--keep", &copy->keep_us, &error) &&
         read_duration(tool, "--interval", &interval_us, &error) &&
-        (copy->source.client = client_new(tool, &error)) != NULL && lock_dest(&dest, &lock, &error))
+        (copy->source.client = client_new(tool, &error)) != NULL &&
+        lock_dest(&dest, interval_us, &lock, &error))
         code = back_up(copy, interval_us, &error);
     if (code != TOOL_OK)
         (void)tool_fail_with(tool, code, &error);

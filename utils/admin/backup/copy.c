@@ -39,8 +39,8 @@ static enum copy_result check_cluster(const struct copy *copy, bool continues, s
     if (newest->cluster_id == cut->cluster_id && newest->shard_count == cut->shard_count)
         return COPY_DONE;
     bool is_successor = cluster_ids_are_related(newest->cluster_id, cut->cluster_id);
-    for (const struct backup_chain *chain = copy->manifest.chains; chain < newest; chain++)
-        is_successor &= chain->cluster_id != cut->cluster_id;
+    for (size_t i = 0; i < BACKUP_FORMER_MAX; i++)
+        is_successor &= copy->manifest.former_ids[i] != cut->cluster_id;
     if (is_successor && !continues)
         return COPY_DONE;
     buf_printf(

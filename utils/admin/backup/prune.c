@@ -83,7 +83,10 @@ bool prune_files(struct backup_storage storage, const char *dir,
         buf_printf(error, "%s: %s", dir, backup_storage_reason(storage));
     for (const char *name = NULL; (name = path_next_name(&names, name)) != NULL;) {
         uint64_t number = number_in(name, "chain-", "");
-        if (number == 0 || !is_done)
+        /* A late delete would hit the next file with this name. */
+        bool may_grow = manifest->chain_count == 0 ||
+                        number >= manifest->chains[manifest->chain_count - 1].number;
+        if (number == 0 || !is_done || (may_grow && storage.ops->may_act_late))
             continue;
         const struct backup_chain *chain = find_chain(manifest, number);
         const char *path = backup_chain_path(&path_text, dir, number);

@@ -24,6 +24,7 @@ struct guarded {
 struct bucket {
     struct objects objects;
     struct guarded lock, manifest;
+    uint64_t lease_s;
     uint64_t renewed_us; /* in microseconds since boot; 0: the lock is not held */
 };
 
@@ -46,17 +47,12 @@ static enum disk_err write_guarded(struct bucket *bucket, struct guarded *object
 
 /* ---- the lock ---- */
 
-static uint64_t lease_s(const struct bucket *bucket)
-{
-    return (uint64_t)bucket->objects.timeout_s * LEASE_TIMEOUTS;
-}
-
 static bool write_lock(struct bucket *bucket)
 {
     char text[48];
     uint64_t random, now_us = clock_boot_us();
     random_fill(&random, sizeof(random));
-    (void)snprintf(text, sizeof(text), "%" PRIu64 " %016" PRIx64 "\n", lease_s(bucket), random);
+    (void)snprintf(text, sizeof(text), "%" PRIu64 " %016" PRIx64 "\n", bucket->lease_s, random);
     bucket->renewed_us =
         write_guarded(bucket, &bucket->lock, bytes_of_string(text)) == DISK_OK ? now_us : 0;
     return bucket->renewed_us != 0;
@@ -64,7 +60,7 @@ static bool write_lock(struct bucket *bucket)
 
 static bool is_lock_recent(const struct bucket *bucket)
 {
-    return clock_boot_us() - bucket->renewed_us < lease_s(bucket) * 1000000 / RENEWALS_PER_LEASE;
+    return clock_boot_us() - bucket->renewed_us < bucket->lease_s * 1000000 / RENEWALS_PER_LEASE;
 }
 
 /* Some servers accept a condition on an object that does not exist. That is the state after another
@@ -82,8 +78,9 @@ static bool keep_lock(struct bucket *bucket)
     return err == DISK_OK && write_lock(bucket);
 }
 
-bool bucket_lock(struct bucket *bucket)
+bool bucket_lock(struct bucket *bucket, uint64_t pause_s)
 {
+    bucket->lease_s = ((uint64_t)bucket->objects.timeout_s + pause_s) * LEASE_TIMEOUTS;
     enum disk_err err = read_guarded(bucket, &bucket->lock);
     struct bytes text = buf_bytes(&bucket->objects.fetch.body);
     struct guarded seen = bucket->lock;
@@ -158,8 +155,8 @@ static const char *reason(void *context)
 
 struct backup_storage bucket_storage(struct bucket *bucket)
 {
-    static const struct backup_storage_ops ops = {read_file, replace_file, create_dir,
-                                                  list_dir,  remove_file,  reason};
+    static const struct backup_storage_ops ops = {
+        read_file, replace_file, create_dir, list_dir, remove_file, reason, .may_act_late = true};
     return (struct backup_storage){&ops, bucket};
 }
 

@@ -14,5 +14,6 @@ void bucket_free(struct bucket *bucket); /* releases the lock; NULL is legal */
 struct backup_storage bucket_storage(struct bucket *bucket);
 
 /* Must succeed before anything is changed. Waits for the lease of a process that has ended without
- * releasing it. On false, the storage has the reason. */
-MUST_USE bool bucket_lock(struct bucket *bucket);
+ * releasing it. pause_s is the longest planned time without a change. On false, the storage has the
+ * reason. */
+MUST_USE bool bucket_lock(struct bucket *bucket, uint64_t pause_s);

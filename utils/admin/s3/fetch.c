@@ -5,6 +5,8 @@
 #include <limits.h>
 #include <stdlib.h>
 
+#include "base/util/assert.h"
+
 /* No object that one request can write is larger. */
 #define BODY_SIZE_MAX (UINT64_C(5) << 30)
 

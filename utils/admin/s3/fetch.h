@@ -3,7 +3,6 @@
 
 #include <curl/curl.h>
 
-#include "base/util/assert.h"
 #include "base/util/buf.h"
 
 enum { FETCH_HEADER_SIZE = 128 };

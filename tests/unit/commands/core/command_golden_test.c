@@ -62,6 +62,7 @@ static const struct difference {
     {"raft|snapshot", "row", "of Quoin alone"},
     {"raft|transfer", "row", "of Quoin alone"},
     {"observe", "row", "of Quoin alone"},
+    {"observe|audit", "row", "of Quoin alone"},
     {"observe|events", "row", "of Quoin alone"},
     {"observe|health", "row", "of Quoin alone"},
     {"observe|help", "row", "of Quoin alone"},
