@@ -63,7 +63,7 @@ uint16_t address_peer_port(const struct config *config, const struct identity *i
 bool address_is_stated(const struct config *config, const struct identity *identity)
 {
     struct member listed;
-    return config->cluster_announce_ip[0] != 0 ||
+    return config->cluster_announce_ip[0] != 0 || config->join[0] != 0 ||
            find_this_node_in_config(config, identity, &listed);
 }
 

@@ -89,6 +89,27 @@ static bool open_links(struct node *node, const struct members *listed, struct b
     return peers_open(&node->peers, &options, node->now.boot_us, error);
 }
 
+/* A node that listens on all addresses guesses 127.0.0.1 as its own. */
+static bool add_seeds(struct node *node, struct buf *error)
+{
+    struct members seeds;
+    struct member self;
+    if (!cluster_seeds_parse(node->config->join, &seeds, error))
+        return false;
+    address_describe_node(node->config, &node->directory.identity, &self);
+    for (uint32_t i = 0; i < seeds.count; i++) {
+        if (cluster_host_is_loopback(self.host) && !cluster_host_is_loopback(seeds.at[i].host)) {
+            buf_printf(error,
+                       "join: %s cannot reach this node at %s: set bind or cluster-announce-ip",
+                       seeds.at[i].host, self.host);
+            return false;
+        }
+        peers_add_seed(node->peers, &seeds.at[i]);
+    }
+    peers_set_applying(node->peers, seeds.count > 0);
+    return true;
+}
+
 bool node_open_peers(struct node *node, struct buf *error)
 {
     const struct config *config = node->config;
@@ -96,14 +117,15 @@ bool node_open_peers(struct node *node, struct buf *error)
     struct members listed;
     /* The links come first: through them, a new node gets its cluster and then its log. */
     ASSERT(node->peers == NULL && node->wal == NULL);
-    if (!has_secret && config->cluster[0] == 0) {
+    if (!has_secret && config->cluster[0] == 0 && config->join[0] == 0) {
         log_write(node->log, LOG_LEVEL_VERBOSE,
                   "Links: no cluster-secret is configured, so the port for other nodes is closed");
         return true;
     }
     /* Without a secret, anyone who can connect could pretend to be a member. */
     if (!has_secret) {
-        buf_append_string(error, "cluster: needs a cluster-secret, the same on all nodes");
+        buf_printf(error, "%s: needs a cluster-secret, the same on all nodes",
+                   config->cluster[0] != 0 ? "cluster" : "join");
         return false;
     }
     if (node->options.has_sockets && address_peer_port(config, &node->directory.identity) == 0) {
@@ -111,7 +133,8 @@ bool node_open_peers(struct node *node, struct buf *error)
                    (long long)address_client_port(config));
         return false;
     }
-    if (!cluster_list_parse(config->cluster, &listed, error) || !open_links(node, &listed, error))
+    if (!cluster_list_parse(config->cluster, &listed, error) || !open_links(node, &listed, error) ||
+        !add_seeds(node, error))
         return false;
     /* A node that has no members yet knows the other nodes only from this directive. */
     for (uint32_t i = 0; i < listed.count; i++) {

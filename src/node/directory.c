@@ -127,13 +127,18 @@ static bool identity_matches_config(const struct directory *directory, struct bu
 }
 
 /* Chooses the number of this node at the first start. The directive `cluster` must list it, unless
- * it is empty. */
+ * it is empty or the node joins. */
 static bool choose_node_number(const struct config *config, uint64_t *number, struct buf *error)
 {
     struct members listed;
     if (!cluster_list_parse(config->cluster, &listed, error))
         return false;
     *number = (uint64_t)config->node;
+    if (config->join[0] != 0 && *number == 0)
+        buf_append_string(error,
+                          "join: needs the directive node, with a number that no other node has");
+    if (config->join[0] != 0)
+        return *number != 0;
     if (*number == 0)
         *number = listed.count == 0 ? SHARD_NODE_ID : address_find_own_number(config, &listed);
     if (listed.count == 0 || members_find(&listed, *number) != NULL)
@@ -146,13 +151,14 @@ static bool choose_node_number(const struct config *config, uint64_t *number, st
     return false;
 }
 
-/* Draws the identity of a new node. Without the directive `cluster`, the node immediately forms a
- * cluster of its own. With the directive, the cluster id is 0 until the cluster is formed. */
+/* Draws the identity of a new node. Without the directives `cluster` and `join`, the node
+ * immediately forms a cluster of its own. Otherwise the cluster id is 0 until the cluster is
+ * formed. */
 static bool draw_identity(struct directory *directory, struct prng *prng, uint64_t hash_secret,
                           struct buf *error)
 {
     const struct config *config = directory->config;
-    bool is_alone = config->cluster[0] == 0 && !directory->has_quarantine;
+    bool is_alone = config->cluster[0] == 0 && config->join[0] == 0 && !directory->has_quarantine;
     uint64_t number;
     if (!choose_node_number(config, &number, error))
         return false;

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <sys/eventfd.h>
 
+#include "base/os/disk_read_only.h"
 #include "base/util/mem.h"
 #include "commands/core/foreign_names.h"
 #include "commands/registry/register.h"
@@ -11,6 +12,7 @@
 #include "exec/exec_metrics.h"
 #include "exec/leadership.h"
 #include "exec/task/lend.h"
+#include "exec/warm/uses_file.h"
 #include "node/address.h"
 #include "node/descriptors.h"
 #include "node/internal.h"
@@ -23,7 +25,6 @@
 #include "router/forward/origin.h"
 #include "server/resp/tls_settings.h"
 #include "server/sqs/jobs.h"
-#include "exec/warm/uses_file.h"
 
 enum {
     EVENTS_MAX = 1024,
@@ -401,6 +402,9 @@ static void open_membership(struct node *node)
         .has_open_entry = has_open_entry,
         .context = node,
         .has_stated_address = address_is_stated(node->config, &node->directory.identity),
+        .has_seeds = node->config->join[0] != 0,
+        .node_max_file = node->config->node_max_file[0] != 0 ? node->config->node_max_file : NULL,
+        .disk = disk_read_only(),
     };
     struct buf ignored = {0}; /* node_open_peers has checked the list */
     if (!cluster_list_parse(node->config->cluster, &options.listed, &ignored))
@@ -659,6 +663,7 @@ static void open_stopping(struct node *node)
         .server = node->server,
         .sentinel = ports_sentinel(node->ports),
         .health = node->health,
+        .membership = node->membership,
         .node_id = node_id(node),
         .has_links = node->peers != NULL,
     };

@@ -11,12 +11,14 @@ enum {
     SETTLE_MAX_US = 10000000,
     /* A stopping follower waits at most this long for its flush, and for logging it. */
     FOLLOWING_MAX_US = 5000000,
+    REMOVAL_MAX_US = 60000000,
 };
 
 struct stopping {
     struct stopping_options options;
     enum stopping_phase phase;
     uint64_t now_us, settling_since_us, flushing_since_us; /* in microseconds since boot */
+    uint64_t signalled_us; /* when a signal to stop was received; 0: none */
     bool is_hurried;       /* the node stops without the final flush */
     bool has_settled;      /* the node has stopped with every row in LevelDB */
     bool is_handed_over[]; /* for each shard: its leadership was transferred */
@@ -162,6 +164,13 @@ static bool settle(struct stopping *stopping)
     return true;
 }
 
+/* If many nodes stopped before their removal, the remaining ones would have no majority. */
+static bool awaits_removal(const struct stopping *stopping)
+{
+    return !stopping->is_hurried && stopping->now_us < stopping->signalled_us + REMOVAL_MAX_US &&
+           membership_awaits_own_removal(stopping->options.membership);
+}
+
 bool stopping_continue(struct stopping *stopping, struct shutdown_request request, uint64_t now_us)
 {
     ASSERT(!stopping->has_settled);
@@ -171,6 +180,9 @@ bool stopping_continue(struct stopping *stopping, struct shutdown_request reques
         log_write(stopping->options.log, LOG_LEVEL_WARNING, "Shutting down");
         stopping->phase = STOPPING_SETTLES;
     }
+    if (stopping->phase == STOPPING_NOT_YET && stopping->signalled_us != 0 &&
+        !awaits_removal(stopping))
+        stopping->phase = STOPPING_SETTLES;
     if (stopping->phase == STOPPING_NOT_YET)
         return false;
     offload_cancel_all(stopping->options.exec);
@@ -192,10 +204,14 @@ bool stopping_continue(struct stopping *stopping, struct shutdown_request reques
 
 void stopping_handle_signal(struct stopping *stopping)
 {
-    stopping->is_hurried |= stopping->phase != STOPPING_NOT_YET;
+    stopping->is_hurried |= stopping->phase != STOPPING_NOT_YET || stopping->signalled_us != 0;
+    stopping->signalled_us = stopping->now_us | 1;
     log_write(stopping->options.log, LOG_LEVEL_WARNING,
               stopping->is_hurried ? "Received another signal to stop: skipping the final flush"
                                    : "Received a signal to stop: shutting down");
-    if (stopping->phase == STOPPING_NOT_YET)
+    if (awaits_removal(stopping))
+        log_write(stopping->options.log, LOG_LEVEL_NOTICE,
+                  "Shutdown: this node exceeds node-max-file, so it first waits for its removal");
+    else if (stopping->phase == STOPPING_NOT_YET)
         stopping->phase = STOPPING_SETTLES;
 }

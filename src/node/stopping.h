@@ -9,6 +9,7 @@
 #include "ops/admin/shutdown.h"
 #include "raft/group/replicas.h"
 #include "raft/health/health.h"
+#include "raft/membership/membership.h"
 #include "server/server.h"
 
 struct exec;
@@ -29,6 +30,7 @@ struct stopping_options { /* all pointers are borrowed */
     struct server *server;
     const struct sentinel *sentinel; /* may be NULL */
     const struct health *health;
+    const struct membership *membership;
     uint64_t node_id;
     bool has_links;
 };

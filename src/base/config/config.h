@@ -182,6 +182,7 @@ struct config {
     int64_t cluster_port; /* 0: port + 10000 */
     char *cluster_secret; /* "": the port for other nodes is not opened */
     char *cluster_secret_other;
+    char *join, *node_max_file;
     int cluster_version_max; /* base/util/version.h; 0: no limit */
     int64_t election_timeout_ms;
     bool balance_leaders;

@@ -241,7 +241,7 @@ static bool may_replace_data(struct upstream *upstream)
     const struct cluster_state *cluster = &upstream->cluster;
     int64_t key_count = 0;
     /* After `quoin-admin recover`, the only voter has the last copy of the data. */
-    if (is_only_voter(cluster) && cluster->config->cluster[0] == 0)
+    if (is_only_voter(cluster) && cluster->config->cluster[0] == 0 && cluster->config->join[0] == 0)
         return true;
     for (uint32_t id = 0; id < cluster->replicas->shard_count; id++) {
         const struct shard *shard = cluster_shard(cluster, id);

@@ -39,7 +39,7 @@ static size_t count_led_shards_per_voter(const struct membership *membership,
     size_t count = 0;
     for (uint32_t i = 0; i < members->count; i++) {
         uint64_t node = members->at[i].node;
-        if (!members->at[i].is_voter)
+        if (!members->at[i].is_voter || membership_exceeds_node_max(membership, node))
             continue;
         loads[count++] = (struct plan_load){
             .node = node,

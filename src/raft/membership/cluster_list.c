@@ -98,12 +98,19 @@ static bool append_entry_error(struct buf *error, struct bytes entry, const char
     return false;
 }
 
+/* Sets *at to NULL after the last entry. A comma must be followed by another one. */
+static struct bytes take_entry(const char **at)
+{
+    const char *begin = *at, *end = strchrnul(begin, ',');
+    *at = *end == 0 ? NULL : end + 1;
+    return bytes_of(begin, (size_t)(end - begin));
+}
+
 bool cluster_list_parse(const char *text, struct members *out, struct buf *error)
 {
     *out = (struct members){0};
     for (const char *at = text; at != NULL && *text != 0;) {
-        const char *end = strchrnul(at, ',');
-        struct bytes entry = bytes_of((const uint8_t *)at, (size_t)(end - at));
+        struct bytes entry = take_entry(&at);
         struct member member;
         if (!parse_entry(entry, &member))
             return append_entry_error(error, entry,
@@ -113,7 +120,27 @@ bool cluster_list_parse(const char *text, struct members *out, struct buf *error
         if (out->count == MEMBERS_MAX)
             return append_entry_error(error, entry, "too many nodes, 9 at most");
         insert_by_number(out, &member);
-        at = *end == 0 ? NULL : end + 1; /* a comma must be followed by another entry */
     }
     return true;
+}
+
+bool cluster_seeds_parse(const char *text, struct members *out, struct buf *error)
+{
+    *out = (struct members){0};
+    for (const char *at = text; at != NULL && *text != 0; out->count++) {
+        struct bytes entry = take_entry(&at);
+        if (out->count == MEMBERS_MAX || find_last_byte(entry, '=') != NULL ||
+            !cluster_address_parse(entry, &out->at[out->count])) {
+            buf_printf(error, "join: '%.*s': expected up to %d of host:port or host:port@port",
+                       (int)entry.size, (const char *)entry.data, MEMBERS_MAX);
+            return false;
+        }
+    }
+    return true;
+}
+
+bool cluster_host_is_loopback(const char *host)
+{
+    return strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0 ||
+           strcmp(host, "localhost") == 0;
 }

@@ -19,3 +19,8 @@ MUST_USE bool cluster_list_parse(const char *text, struct members *out, struct b
 /* Parses host:port[@peer_port] into the three address fields of the member. Returns false if the
  * text is malformed. */
 MUST_USE bool cluster_address_parse(struct bytes text, struct member *out);
+
+/* Parses the directive `join`, whose entries have no numbers. Fails like cluster_list_parse. */
+MUST_USE bool cluster_seeds_parse(const char *text, struct members *out, struct buf *error);
+
+bool cluster_host_is_loopback(const char *host);

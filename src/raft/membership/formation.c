@@ -251,7 +251,8 @@ static bool handle_inputs(struct formation_wait *wait, struct buf *error)
 bool formation_may_found_cluster(const struct formation_wait *wait)
 {
     uint64_t self = wait->options.identity->node_id;
-    if (wait->options.identity->cluster_id != 0 || wait->listed.at[0].node != self)
+    if (wait->options.identity->cluster_id != 0 || wait->listed.at[0].node != self ||
+        peers_may_seeds_have_cluster(wait->options.peers))
         return false;
     for (uint32_t i = 0; i < wait->listed.count; i++) {
         const struct formation_node *node = &wait->nodes[i];
@@ -317,6 +318,18 @@ bool formation_found_cluster(struct formation_wait *wait, struct buf *error)
 
 /* ---- waiting ---- */
 
+static void log_seeds(const struct formation_wait *wait)
+{
+    const struct formation_options *options = &wait->options;
+    struct peers_status status;
+    for (uint64_t seed = PEERS_FIRST_SEED; peers_status(options->peers, seed, &status); seed++) {
+        if (status.error[0] != 0)
+            log_write(options->log, LOG_LEVEL_NOTICE,
+                      "Waiting for a cluster. At %s:%u of the directive join: %s",
+                      status.member.host, status.member.port, status.error);
+    }
+}
+
 /* Logs every few seconds what is known about each listed node, so that an operator sees which node
  * is missing. */
 static void log_listed_nodes(struct formation_wait *wait, uint64_t boot_us)
@@ -328,6 +341,7 @@ static void log_listed_nodes(struct formation_wait *wait, uint64_t boot_us)
     log_write(options->log, LOG_LEVEL_NOTICE,
               "Waiting for a cluster. A former member rejoins as soon as a majority runs "
               "without it; if that majority is lost, see conf/guide/recovery.md");
+    log_seeds(wait);
     for (uint32_t i = 0; i < wait->listed.count; i++) {
         const struct member *member = &wait->listed.at[i];
         struct peers_status status;

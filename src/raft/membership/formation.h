@@ -44,6 +44,8 @@ void formation_send_invitation(struct peers *peers, struct log *log,
 
 /* ---- a node without a cluster ---- */
 
+#define FORMATION_WAITING_TEXT "is waiting for its cluster" /* in the answer of /ready */
+
 struct formation_options {     /* all pointers must remain valid until the node has its cluster */
     struct identity *identity; /* changed and written to `dir` when this node gets its cluster */
     struct disk *disk;
@@ -82,8 +84,8 @@ MUST_USE bool formation_continue_waiting(struct formation_wait *wait, uint64_t b
                                          struct buf *error);
 
 /* True if this node should found the cluster now: it has the smallest number, all listed nodes are
- * linked, and none of them belongs to a cluster. If one does, this node must be added to that
- * cluster instead. */
+ * linked, and neither they nor a seed belongs to a cluster. If one does, this node must be added to
+ * that cluster instead. */
 bool formation_may_found_cluster(const struct formation_wait *wait);
 
 /* Blocks and fails like formation_continue_waiting. REQUIRES: formation_may_found_cluster. */

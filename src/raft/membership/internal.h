@@ -47,6 +47,8 @@ struct membership {
     size_t leaving_count;
     struct upkeep *upkeep; /* one for each shard */
     bool is_growing;       /* listed nodes may still lack a place in shard 0 (rejoin.c) */
+    bool has_joined;       /* this process has been a member with a leader (scaling.c) */
+    uint64_t node_max;     /* from options.node_max_file; 0: no limit */
 
     uint64_t now_us;
     uint64_t stepped_us;    /* when changes were last proposed; 0: the next step proposes them */
@@ -82,6 +84,8 @@ bool membership_has_quorum_without(const struct membership *membership, uint32_t
 /* True if the node is a voter of any shard except shard 0, or if this is unknown. */
 bool membership_may_vote_in_other_shard(const struct membership *membership, uint64_t node);
 
+bool membership_exceeds_node_max(const struct membership *membership, uint64_t node);
+
 /* ---- proposals.c ---- */
 
 /* Proposes a change of members. Returns false if this is not possible now; the caller tries again
@@ -102,6 +106,13 @@ void rejoin_step(struct membership *membership);
 /* Returns the node that should replace this member of shard 0, or NULL. */
 const struct member *rejoin_find_successor(const struct membership *membership,
                                            const struct member *member);
+
+/* ---- scaling.c ---- */
+
+void scaling_update_own_state(struct membership *membership);
+/* REQUIRES for both: this node leads shard 0. The second returns true if a transfer has begun. */
+void scaling_admit_applicants(struct membership *membership);
+bool scaling_hand_over_if_leaving(struct membership *membership);
 
 /* ---- addresses.c ---- */
 

@@ -13,7 +13,7 @@
  * Requests of operators are kept only in memory. They are dropped when another node becomes the
  * leader of shard 0, because executing them later might undo newer changes.
  *
- * All functions run on the event loop thread and do not block. */
+ * All functions run on the event loop thread. Only the read of node_max_file may block. */
 #pragma once
 
 #include "base/util/log.h"
@@ -33,6 +33,9 @@ struct membership_options { /* all pointers must remain valid until membership_f
     /* The operator has configured the address of this node. Otherwise the address is a guess, which
      * does not replace the one that other nodes use. */
     bool has_stated_address;
+    bool has_seeds;            /* the directive `join` */
+    const char *node_max_file; /* NULL: none */
+    struct disk *disk;         /* for this file */
     /* Returns whether the shard has an open entry. The open entry already has the next log index,
      * so no change of members can be proposed. */
     bool (*has_open_entry)(void *context, uint32_t shard);
@@ -88,6 +91,9 @@ void membership_propose_soon(struct membership *membership);
 size_t membership_joining_count(const struct membership *membership);
 const struct member *membership_joining_at(const struct membership *membership, size_t position);
 bool membership_is_leaving(const struct membership *membership, uint64_t node);
+
+/* True while this node still votes, although its number exceeds node_max_file. */
+bool membership_awaits_own_removal(const struct membership *membership);
 
 /* True if the node is linked and has sent a message within the last half second. Always true for
  * this node. */

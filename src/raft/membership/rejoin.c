@@ -87,7 +87,8 @@ static void grow(struct membership *membership)
 {
     const struct members *members = membership_first_shard_members(membership);
     const struct member *missing = find_missing(&membership->options.listed, members);
-    membership->is_growing = missing != NULL && members->count < MEMBERS_MAX;
+    membership->is_growing = missing != NULL && members->count < MEMBERS_MAX &&
+                             !membership_exceeds_node_max(membership, missing->node);
     if (!membership->is_growing)
         return;
     struct member placeholder = *missing;
@@ -146,7 +147,7 @@ void rejoin_compare_with_list(struct membership *membership)
                   "Membership: this single node grows to the %u nodes of the directive cluster; "
                   "start the others with empty directories",
                   options->listed.count);
-    else
+    else if (!options->has_seeds)
         log_differences(membership);
 }
 

@@ -1,6 +1,7 @@
 /* Handles the requests of operators to add and to remove nodes. This file only checks and records
  * them. Commands run while a shard may have an open entry, so upkeep.c proposes the changes later,
  * when there is no open entry. */
+#include "raft/membership/cluster_list.h"
 #include "raft/membership/internal.h"
 #include "raft/membership/links.h"
 
@@ -43,20 +44,14 @@ static bool is_unknown_to_all_shards(const struct membership *membership, uint64
     return true;
 }
 
-static bool is_loopback(const char *host)
-{
-    return strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0 ||
-           strcmp(host, "localhost") == 0;
-}
-
 /* A node that listens on all addresses guesses 127.0.0.1 as its own. A new member on another
  * machine would store this address, and send its clients there. */
 static bool is_reachable_from(const struct membership *membership, const struct member *member,
                               struct buf *error)
 {
     struct member self = addresses_own_record(membership);
-    if (membership->options.has_stated_address || !is_loopback(self.host) ||
-        is_loopback(member->host))
+    if (membership->options.has_stated_address || !cluster_host_is_loopback(self.host) ||
+        cluster_host_is_loopback(member->host))
         return true;
     buf_printf(error,
                "this node would be a member with the address %s, at which %s cannot reach it: "
@@ -110,6 +105,11 @@ bool membership_add_node(struct membership *membership, uint64_t boot_us,
     ASSERT(member->node != 0);
     if (membership->options.peers == NULL) {
         buf_append_string(error, "this node has no cluster-secret, so no other node can connect");
+        return false;
+    }
+    if (membership_exceeds_node_max(membership, member->node)) {
+        buf_printf(error, "node-max-file allows only numbers up to %llu",
+                   (ull)membership->node_max);
         return false;
     }
     if (!is_unknown_to_all_shards(membership, member->node, error) ||

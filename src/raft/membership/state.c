@@ -25,13 +25,18 @@ const struct member *membership_joining_at(const struct membership *membership, 
     return &membership->joining[position].member;
 }
 
+bool membership_exceeds_node_max(const struct membership *membership, uint64_t node)
+{
+    return membership->node_max != 0 && node > membership->node_max;
+}
+
 bool membership_is_leaving(const struct membership *membership, uint64_t node)
 {
     for (size_t i = 0; i < membership->leaving_count; i++) {
         if (membership->leaving[i].node == node)
             return true;
     }
-    return false;
+    return membership_exceeds_node_max(membership, node);
 }
 
 bool membership_can_reach(const struct membership *membership, uint64_t boot_us, uint64_t node)

@@ -35,7 +35,8 @@ static void add_joining_node(struct membership *membership)
                 "Membership: node %llu at %s:%u did not join within %d minutes. Check that it "
                 "runs, then send RAFT ADD again",
                 (ull)node, joining->member.host, joining->member.port, JOIN_MAX_US / 60000000);
-        if (is_late || members_find(members, node) != NULL) {
+        if (is_late || members_find(members, node) != NULL ||
+            membership_exceeds_node_max(membership, node)) {
             membership_drop_add_request(membership, i);
             continue;
         }
@@ -60,11 +61,7 @@ static void promote_learners(struct membership *membership)
     }
 }
 
-/* Removes a node in two steps: it is demoted to learner in all shards, and only then removed from
- * shard 0. A node that was removed from shard 0 immediately would not receive the new
- * configuration. It would then remain the leader of other shards, because only their leader can
- * change their members. */
-static void remove_leaving_node(struct membership *membership)
+static void drop_ended_remove_requests(struct membership *membership)
 {
     const struct members *members = membership_first_shard_members(membership);
     for (size_t i = membership->leaving_count; i-- > 0;) {
@@ -77,14 +74,27 @@ static void remove_leaving_node(struct membership *membership)
                       "Membership: node %llu could not be removed within %d s. Check that a "
                       "majority of the other nodes runs, then send RAFT REMOVE again",
                       (ull)leaving.node, LEAVE_MAX_US / 1000000);
-        if (is_late || found == NULL) {
+        if (is_late || found == NULL)
             membership_drop_remove_request(membership, i);
+    }
+}
+
+/* Removes a node in two steps: it is demoted to learner in all shards, and only then removed from
+ * shard 0. A node that was removed from shard 0 immediately would not receive the new
+ * configuration. It would then remain the leader of other shards, because only their leader can
+ * change their members. */
+static void remove_leaving_node(struct membership *membership)
+{
+    const struct members *members = membership_first_shard_members(membership);
+    if (membership_exceeds_node_max(membership, membership->self.node))
+        return; /* The nodes that should remain may not exist. */
+    for (uint32_t i = members->count; i-- > 0;) {
+        struct member member = members->at[i]; /* copied, because a change replaces the list */
+        if (!membership_is_leaving(membership, member.node))
             continue;
-        }
-        struct member member = *found; /* copied, because a change replaces the member list */
         if (member.is_voter && membership_propose_change(membership, 0, RAFT_DEMOTE, &member))
             return;
-        if (!member.is_voter && !membership_may_vote_in_other_shard(membership, leaving.node) &&
+        if (!member.is_voter && !membership_may_vote_in_other_shard(membership, member.node) &&
             membership_propose_change(membership, 0, RAFT_REMOVE, &member))
             return;
     }
@@ -188,8 +198,10 @@ static void propose_changes(struct membership *membership)
             continue;
         if (id > 0) {
             match_members_to_first_shard(membership, id);
-        } else {
+        } else if (!scaling_hand_over_if_leaving(membership)) {
+            drop_ended_remove_requests(membership);
             remove_leaving_node(membership);
+            scaling_admit_applicants(membership);
             add_joining_node(membership);
             rejoin_step(membership);
             promote_learners(membership);
@@ -211,6 +223,7 @@ void membership_step(struct membership *membership, uint64_t boot_us)
     membership->now_us = boot_us;
     if (boot_us - membership->stepped_us >= STEP_US) {
         membership->stepped_us = boot_us;
+        scaling_update_own_state(membership);
         propose_changes(membership);
     }
     reports_send(membership);

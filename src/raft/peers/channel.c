@@ -22,7 +22,8 @@ bool peers_is_log_message_due(const struct peers *peers, uint64_t *logged_us)
 bool link_is_routine_refusal(const struct link *link)
 {
     bool is_refusal = link->reason == LINK_REFUSED || link->reason == LINK_REFUSED_BY_PEER;
-    return is_refusal && (link->verdict == HELLO_DIAL_REQUEST || link->verdict == HELLO_RETRY);
+    return is_refusal && (link->verdict == HELLO_DIAL_REQUEST || link->verdict == HELLO_RETRY ||
+                          link->verdict == HELLO_INTRODUCED);
 }
 
 /* Returns whether the link ended because of an error, and not because a newer link replaced it or
@@ -47,7 +48,8 @@ static void log_closed_link(struct peers *peers, struct peer *peer, const struct
                           (unsigned long long)peer->member.node, peer->member.host,
                           peer->member.port, peers_channel_name(link->channel), (int)why.size,
                           (const char *)why.data);
-    else if (is_loss || (has_failed(link) && peers_is_log_message_due(peers, &peer->logged_us)))
+    else if (is_loss || (has_failed(link) && !peer_is_seed(peer) &&
+                         peers_is_log_message_due(peers, &peer->logged_us)))
         log_write(peers->log, has_failed(link) ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
                   "Node %llu at %.100s:%u: %s: %.*s", (unsigned long long)peer->member.node,
                   peer->member.host, peer->member.port, is_loss ? "link lost" : "no link",

@@ -72,6 +72,7 @@ static struct hello new_greeting(const struct peers *peers, const struct link *l
         .protocol = HELLO_PROTOCOL,
         .channel = (uint8_t)link->channel,
         .has_leader = peers->has_leader,
+        .is_applying = peers->is_applying,
         .versions = peers->self.versions,
         .cluster_id = peers->self.cluster_id,
         .from_node = peers->self.node,
@@ -98,7 +99,8 @@ static void send_greeting(struct link *link, const struct hello *hello, enum fra
 static void send_hello(struct peers *peers, struct link *link)
 {
     const struct peer *peer = peers_find(peers, link->node);
-    struct hello hello = new_greeting(peers, link, peer->member.node, peer->member.store_id);
+    struct hello hello = new_greeting(peers, link, peer_is_seed(peer) ? 0 : peer->member.node,
+                                      peer->member.store_id);
     link->state = LINK_GREETING;
     link_update_events(link);
     send_greeting(link, &hello, FRAME_HELLO);
@@ -139,12 +141,14 @@ enum hello_verdict handshake_check_before_proof(const struct peers *peers,
 static void on_hello(struct peers *peers, struct link *link, struct bytes payload)
 {
     struct hello hello;
-    bool is_valid = hello_decode(payload, &hello) && hello.from_node != peers->self.node;
+    bool is_valid = hello_decode(payload, &hello);
     enum hello_verdict verdict =
         is_valid ? handshake_check_before_proof(peers, &hello) : verdict_of_invalid(payload);
     const struct peer *peer = is_valid ? peers_find(peers, hello.from_node) : NULL;
     if (peer != NULL && has_newer_link(peers, peer, &hello))
         verdict = HELLO_STALE;
+    if (is_valid && hello.from_node == peers->self.node)
+        verdict = hello.to_node == 0 ? HELLO_SAME_NODE : HELLO_INVALID;
     if (verdict != HELLO_WELCOME) {
         refuse_greeting(peers, link, &hello, verdict);
         return;
@@ -218,7 +222,8 @@ static void send_proof(const struct peers *peers, struct link *link, enum frame_
 static void on_challenge(struct peers *peers, struct link *link, struct bytes payload)
 {
     struct hello hello;
-    bool is_valid = hello_decode(payload, &hello) && hello.from_node == link->node &&
+    bool is_valid = hello_decode(payload, &hello) &&
+                    (hello.from_node == link->node || link->node >= PEERS_FIRST_SEED) &&
                     hello.channel == link->channel && hello.dial == link->dial;
     enum hello_verdict verdict =
         is_valid ? handshake_check_before_proof(peers, &hello) : verdict_of_invalid(payload);
@@ -331,6 +336,7 @@ static void on_proof(struct peers *peers, struct link *link, struct bytes payloa
     }
     struct hello hello = decode_greeting(link, true);
     claims_record(peers, &hello, &address, true);
+    seeds_record_applicant(peers, &hello, &address);
     claims_record_rival(peers, &hello);
     enum hello_verdict verdict = handshake_check_dialler(peers, &hello, &view);
     if (verdict == HELLO_WELCOME && challenge_is_outdated(peers, link))
@@ -378,6 +384,12 @@ static void on_verdict(struct peers *peers, struct link *link, struct bytes payl
     struct hello hello = decode_greeting(link, false);
     struct peer *peer = peers_find(peers, link->node);
     enum hello_verdict verdict = (enum hello_verdict)content.data[0];
+    if (peer_is_seed(peer)) {
+        if (verdict == HELLO_INTRODUCED && hello_check(&hello, &peers->self) == HELLO_WELCOME)
+            seeds_record_answer(peers, peer, &hello, view);
+        fail_with_verdict(link, LINK_REFUSED_BY_PEER, verdict);
+        return;
+    }
     claims_record(peers, &hello, &address, false);
     claims_record_rival(peers, &hello);
     handshake_store_view(peers, &hello, verdict, &view);

@@ -8,7 +8,7 @@
 
 #define HELLO_MAGIC "QUOINPER"
 
-enum { MAGIC_SIZE = 8 };
+enum { MAGIC_SIZE = 8, FLAG_HAS_LEADER = 1, FLAG_IS_APPLYING = 2 };
 
 void hello_append(struct buf *out, const struct hello *hello)
 {
@@ -16,7 +16,8 @@ void hello_append(struct buf *out, const struct hello *hello)
     buf_append(out, bytes_of(HELLO_MAGIC, MAGIC_SIZE));
     put_u16(out, hello->protocol);
     put_u8(out, hello->channel);
-    put_u8(out, hello->has_leader);
+    put_u8(out, (uint8_t)((hello->has_leader ? FLAG_HAS_LEADER : 0) |
+                          (hello->is_applying ? FLAG_IS_APPLYING : 0)));
     put_u16(out, hello->versions.required);
     put_u16(out, hello->versions.newest);
     put_u64(out, hello->cluster_id);
@@ -43,8 +44,9 @@ bool hello_decode(struct bytes in, struct hello *out)
     struct fields fields = fields_of(in);
     struct bytes magic = read_bytes(&fields, MAGIC_SIZE);
     *out = (struct hello){.protocol = read_u16(&fields), .channel = read_u8(&fields)};
-    uint8_t has_leader = read_u8(&fields);
-    out->has_leader = has_leader == 1;
+    uint8_t flags = read_u8(&fields);
+    out->has_leader = (flags & FLAG_HAS_LEADER) != 0;
+    out->is_applying = (flags & FLAG_IS_APPLYING) != 0;
     out->versions.required = read_u16(&fields);
     out->versions.newest = read_u16(&fields);
     out->cluster_id = read_u64(&fields);
@@ -59,9 +61,9 @@ bool hello_decode(struct bytes in, struct hello *out)
     if (!fields_are_complete(&fields) || !bytes_equal(magic, bytes_of(HELLO_MAGIC, MAGIC_SIZE)))
         return false;
     memcpy(out->nonce, nonce.data, HELLO_NONCE_SIZE);
-    return has_leader <= 1 && out->channel < PEERS_CHANNELS && out->from_node != 0 &&
-           out->from_store != 0 && out->incarnation != 0 && out->dial != 0 &&
-           out->epoch <= UINT32_MAX;
+    return flags <= (FLAG_HAS_LEADER | FLAG_IS_APPLYING) && out->channel < PEERS_CHANNELS &&
+           out->from_node != 0 && out->from_node < PEERS_FIRST_SEED && out->from_store != 0 &&
+           out->incarnation != 0 && out->dial != 0 && out->epoch <= UINT32_MAX;
 }
 
 const char *hello_verdict_text(enum hello_verdict verdict)
@@ -84,6 +86,8 @@ const char *hello_verdict_text(enum hello_verdict verdict)
         [HELLO_RUNS_TWICE] = "another process runs with a copy of the same data directory",
         [HELLO_MODE_DIFFERS] = "memory-only must be the same on all nodes",
         [HELLO_EPOCH_DIFFERS] = "different epochs: the node with the older one discards its data",
+        [HELLO_INTRODUCED] = "a seed gets no link",
+        [HELLO_SAME_NODE] = "this is the node itself, or another one with the same number",
     };
     return verdict < HELLO_VERDICTS ? texts[verdict] : "unknown reason";
 }
@@ -99,7 +103,7 @@ enum hello_verdict hello_check(const struct hello *hello, const struct hello_sel
         return HELLO_CLUSTER_DIFFERS;
     if ((hello->epoch == 0) != (self->epoch == 0))
         return HELLO_MODE_DIFFERS;
-    return hello->to_node == self->node ? HELLO_WELCOME : HELLO_WRONG_NODE;
+    return hello->to_node == self->node || hello->to_node == 0 ? HELLO_WELCOME : HELLO_WRONG_NODE;
 }
 
 void hello_explain_versions(struct buf *out, const struct hello *hello,
@@ -126,6 +130,8 @@ enum hello_verdict hello_check_member(const struct hello *hello, const struct he
     enum hello_verdict verdict = hello_check(hello, self);
     if (verdict != HELLO_WELCOME)
         return verdict;
+    if (hello->to_node == 0)
+        return HELLO_INTRODUCED;
     if (hello->to_store != 0 && hello->to_store != self->store_id)
         return HELLO_WRONG_STORE;
     if (member == NULL || member->node != hello->from_node)

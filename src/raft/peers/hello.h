@@ -10,7 +10,7 @@
 enum {
     /* The format of all that nodes send to each other (UPGRADES.md). A greeting begins with the
        same fields in each protocol, so that a refusal can name the node and both numbers. */
-    HELLO_PROTOCOL = 19,
+    HELLO_PROTOCOL = 20,
     HELLO_NONCE_SIZE = 32,
     HELLO_SIZE = 112,
     HELLO_VIEW_SIZE_MAX = 16 + MEMBERS_SIZE_MAX,
@@ -21,12 +21,13 @@ enum {
  * fields from_* describe its sender, the fields to_* its receiver. */
 struct hello {
     uint16_t protocol;
-    uint8_t channel; /* enum peers_channel */
-    bool has_leader; /* The cluster of the sender can serve clients. */
+    uint8_t channel;  /* enum peers_channel */
+    bool has_leader;  /* The cluster of the sender can serve clients. */
+    bool is_applying; /* see peers_set_applying */
     struct version_range versions;
     uint64_t cluster_id;
     uint64_t from_node, from_store;
-    uint64_t to_node, to_store; /* to_store 0: unknown */
+    uint64_t to_node, to_store; /* 0: unknown */
     uint64_t incarnation;       /* random number of the sender's process */
     uint64_t dial;              /* number of this dial on the dialler; the challenge repeats it */
     uint8_t nonce[HELLO_NONCE_SIZE];
@@ -58,6 +59,8 @@ enum hello_verdict {
     HELLO_RUNS_TWICE = 12,   /* another process with the same store id has a link, and responds */
     HELLO_MODE_DIFFERS = 13, /* only one of the nodes has a volatile log */
     HELLO_EPOCH_DIFFERS = 14,
+    HELLO_INTRODUCED = 15, /* no link: the acceptor was dialled as a seed */
+    HELLO_SAME_NODE = 16,
     HELLO_VERDICTS,
 };
 

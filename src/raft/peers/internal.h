@@ -5,6 +5,7 @@
  * wire.c       links without sockets
  * tick.c       accepting, dialling, timeouts
  * handshake.c  turns a connection into a link
+ * seeds.c      how a new node and a cluster find each other
  * views.c      members that only the newer logs of other nodes name
  * members.c    the list of peers
  * claims.c     store ids and addresses that other nodes state; which address is dialled
@@ -144,6 +145,7 @@ struct peer_claims {
     struct peers_claim own, rejoining;
     uint32_t dial_choice;    /* which of the known addresses is dialled, modulo their number */
     uint64_t rival_until_us; /* see peers_find_rival */
+    bool has_cluster;        /* only of a seed: its last answer came from a node with a cluster */
 };
 
 /* The identity of the peer in the last peers_wire_handshake. */
@@ -231,6 +233,9 @@ struct peers {
 
     struct peer *peers[PEERS_MAX]; /* ordered by node id */
     size_t peer_count;
+    size_t seed_count; /* The last peers are the seeds. */
+    bool is_applying;
+    struct peers_claim applicants[MEMBERS_MAX];
     /* The caller empties this list in every turn. So it never has more links than the peers had
      * then. */
     struct lost_link lost_links[PEERS_MAX * PEERS_CHANNELS];
@@ -294,6 +299,19 @@ void claims_record_rival(struct peers *peers, const struct hello *greeting);
 void claims_choose_address(const struct peers *peers, struct peer *peer);
 /* Continues with the next known address of the peer, because a dial has failed. */
 void claims_note_failed_dial(struct peers *peers, struct peer *peer);
+
+/* ---- functions of seeds.c ---- */
+
+static inline bool peer_is_seed(const struct peer *peer)
+{
+    return peer->member.node >= PEERS_FIRST_SEED;
+}
+bool seeds_are_needed(const struct peers *peers);
+/* REQUIRES for both: the other node has proved that it has the secret. */
+void seeds_record_answer(struct peers *peers, struct peer *seed, const struct hello *challenge,
+                         struct peers_view view);
+void seeds_record_applicant(struct peers *peers, const struct hello *greeting,
+                            const struct member *address);
 
 /* ---- functions of views.c ---- */
 

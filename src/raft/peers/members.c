@@ -183,7 +183,7 @@ uint64_t peers_store_id(const struct peers *peers, uint64_t node)
 
 size_t peers_count(const struct peers *peers)
 {
-    return peers->peer_count;
+    return peers->peer_count - peers->seed_count;
 }
 
 uint64_t peers_node_at(const struct peers *peers, size_t at)

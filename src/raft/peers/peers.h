@@ -232,6 +232,22 @@ uint64_t peers_store_id(const struct peers *peers, uint64_t node);
 size_t peers_count(const struct peers *peers);
 uint64_t peers_node_at(const struct peers *peers, size_t at); /* node id; ordered by id */
 
+/* ---- joining (seeds.c) ---- */
+
+/* peers_status has the seeds under the numbers from this one on; peers_count omits them. */
+#define PEERS_FIRST_SEED (UINT64_C(1) << 32)
+
+/* Adds an address at which any member may answer. REQUIRES: it is one of the first MEMBERS_MAX
+ * peers. */
+void peers_add_seed(struct peers *peers, const struct member *address);
+/* Sets whether this node asks for a place in each handshake. Only then are the seeds dialled. */
+void peers_set_applying(struct peers *peers, bool is_applying);
+/* Returns true if a seed belongs to a cluster, or has not been tried yet. */
+bool peers_may_seeds_have_cluster(const struct peers *peers);
+/* Returns the number and the address of a node that has just applied, once for each handshake. It
+ * may be a member already. */
+bool peers_take_applicant(struct peers *peers, struct member *out);
+
 /* ---- receiving ---- */
 
 enum peers_input_kind {

@@ -165,7 +165,7 @@ static void store_resolved_address(struct peers *peers, const struct resolution 
         return;
     }
     (void)snprintf(peer->error, sizeof(peer->error), "the host name cannot be resolved");
-    if (peers_is_log_message_due(peers, &peer->logged_us))
+    if (!peer_is_seed(peer) && peers_is_log_message_due(peers, &peer->logged_us))
         log_write(peers->log, LOG_LEVEL_WARNING,
                   "Node %llu: the host name %.200s cannot be resolved",
                   (unsigned long long)peer->member.node, peer->member.host);
@@ -224,6 +224,8 @@ static void dial_channel(struct peers *peers, struct peer *peer, enum peers_chan
  * requests, and only on the control channel. */
 static bool may_dial(const struct peers *peers, const struct peer *peer, enum peers_channel at)
 {
+    if (peer_is_seed(peer) && (at != PEERS_CONTROL || !seeds_are_needed(peers)))
+        return false;
     return peers->loop != NULL && (peers_is_dialler(peers, peer) || at == PEERS_CONTROL);
 }
 
@@ -301,7 +303,7 @@ static void log_refused_connection(struct peers *peers, const struct link *link)
 static void close_failed_handshake(struct peers *peers, struct link *link)
 {
     struct peer *peer = link->node == 0 ? NULL : peers_find(peers, link->node);
-    if (!link_is_routine_refusal(link)) {
+    if (!link_is_routine_refusal(link) && link->verdict != HELLO_SAME_NODE) {
         if (peer != NULL)
             peer->refused++;
         peers->counters.connections_refused++;

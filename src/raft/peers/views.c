@@ -86,7 +86,8 @@ static struct peer *add_peer_from_view(struct peers *peers, const struct receive
 static void apply_reported_member(struct peers *peers, const struct received_view *received,
                                   const struct member *member)
 {
-    if (member->node == peers->self.node || member->host[0] == 0)
+    if (member->node == peers->self.node || member->node >= PEERS_FIRST_SEED ||
+        member->host[0] == 0)
         return;
     struct peer *peer = peers_find(peers, member->node);
     if (peer == NULL)

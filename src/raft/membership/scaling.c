@@ -1,0 +1,112 @@
+/* Changes of members without a command. A node with the directive `join` applies for a place
+ * (raft/peers/seeds.c). The file of `node-max-file` has the highest number that a member may have;
+ * members above it are leaving.
+ *
+ * The leader of shard 0 derives each step from its file, and from the handshakes that the
+ * applicants repeat. So another leader continues at any point. */
+#include "base/util/number.h"
+#include "raft/membership/internal.h"
+
+typedef unsigned long long ull;
+
+/* Returns 0 unless the file has a whole line, because its writer may not have finished. */
+static uint64_t read_node_max(const struct membership *membership)
+{
+    const struct membership_options *options = &membership->options;
+    if (options->node_max_file == NULL)
+        return 0;
+    struct buf text = {0};
+    uint64_t node_max = 0;
+    enum disk_err err = disk_read_file(options->disk, options->node_max_file, &text);
+    bool is_valid = err == DISK_OK && text.size > 0 && text.data[text.size - 1] == '\n' &&
+                    number_parse_u64(bytes_of(text.data, text.size - 1), &node_max);
+    if (!is_valid && err != DISK_ABSENT && (err != DISK_OK || text.size > 0))
+        log_write_limited(options->log, membership->now_us, LOG_LEVEL_WARNING,
+                          "Membership: node-max-file %s is ignored: %s", options->node_max_file,
+                          err != DISK_OK ? disk_err_text(err) : "expected one line with a number");
+    buf_free(&text);
+    return is_valid ? node_max : 0;
+}
+
+static bool is_voter_of(const struct membership *membership, uint32_t id)
+{
+    const struct member *own = members_find(
+        shard_members(replicas_get(membership->options.replicas, id)), membership->self.node);
+    return own != NULL && own->is_voter;
+}
+
+/* Without a file, a process applies only until it is a member. Otherwise it would undo RAFT REMOVE.
+ */
+void scaling_update_own_state(struct membership *membership)
+{
+    const struct membership_options *options = &membership->options;
+    membership->node_max = read_node_max(membership);
+    membership->has_joined |= shard_leader(replicas_get(options->replicas, 0)) != 0 &&
+                              membership_has_current_members(membership, 0);
+    bool is_wanted = membership->node_max == 0
+                         ? !membership->has_joined
+                         : !membership_exceeds_node_max(membership, membership->self.node);
+    peers_set_applying(options->peers, options->has_seeds && is_wanted);
+}
+
+/* The file is read again, because the signal to stop may follow its change at once. */
+bool membership_awaits_own_removal(const struct membership *membership)
+{
+    uint64_t node_max = read_node_max(membership);
+    if (node_max == 0 || membership->self.node <= node_max)
+        return false;
+    REPLICAS_FOR_EACH(membership->options.replicas, id) {
+        if (is_voter_of(membership, id))
+            return true;
+    }
+    return false;
+}
+
+/* ---- the leader of shard 0 ---- */
+
+static bool is_joining(const struct membership *membership, const struct member *applicant)
+{
+    for (size_t i = 0; i < membership->joining_count; i++) {
+        const struct member *joining = &membership->joining[i].member;
+        if (joining->node == applicant->node && member_has_same_address(joining, applicant))
+            return true;
+    }
+    return false;
+}
+
+/* An applicant with the number of a member is this member, or it rejoins (rejoin.c). */
+void scaling_admit_applicants(struct membership *membership)
+{
+    const struct membership_options *options = &membership->options;
+    for (struct member applicant; peers_take_applicant(options->peers, &applicant);) {
+        if (members_find(membership_first_shard_members(membership), applicant.node) != NULL ||
+            is_joining(membership, &applicant))
+            continue;
+        struct buf error = {0};
+        if (!membership_add_node(membership, membership->now_us, &applicant, &error))
+            log_write_limited(options->log, membership->now_us, LOG_LEVEL_WARNING,
+                              "Membership: node %llu at %s:%u cannot join: %.*s",
+                              (ull)applicant.node, applicant.host, applicant.port, (int)error.size,
+                              (const char *)error.data);
+        buf_free(&error);
+    }
+}
+
+bool scaling_hand_over_if_leaving(struct membership *membership)
+{
+    const struct members *members = membership_first_shard_members(membership);
+    if (!membership_exceeds_node_max(membership, membership->self.node))
+        return false;
+    for (uint32_t i = 0; i < members->count; i++) {
+        uint64_t node = members->at[i].node;
+        if (!members->at[i].is_voter || membership_exceeds_node_max(membership, node) ||
+            shard_transfer_leadership_now(replicas_get(membership->options.replicas, 0),
+                                          membership->now_us, node) == 0)
+            continue;
+        log_write(membership->options.log, LOG_LEVEL_NOTICE,
+                  "Shard 0: transferring leadership to node %llu because of node-max-file",
+                  (ull)node);
+        return true;
+    }
+    return false;
+}

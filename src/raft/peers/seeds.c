@@ -1,0 +1,93 @@
+/* How a new node and a cluster find each other. The node dials its seeds: addresses at which it
+ * expects any member. A seed gets no link, but answers with its view. The node then dials these
+ * members, which refuse it, and record it as an applicant for raft/membership/.
+ *
+ * A seed is a peer with a number that no node has. So it shares the lookup of names, the delays and
+ * the handshake with the other peers. */
+#include <stdio.h>
+
+#include "raft/peers/internal.h"
+
+enum { APPLICATION_US = 3 * DIAL_MAX_US }; /* An applicant that still runs has dialled again. */
+
+/* ---- the new node ---- */
+
+void peers_add_seed(struct peers *peers, const struct member *address)
+{
+    struct peers_member seed = {.node = PEERS_FIRST_SEED + peers->seed_count++,
+                                .port = address->peer_port,
+                                .client_port = address->port};
+    (void)snprintf(seed.host, sizeof(seed.host), "%s", address->host);
+    enum peers_err err = peers_set_member(peers, &seed);
+    ASSERT(err == PEERS_OK);
+}
+
+void peers_set_applying(struct peers *peers, bool is_applying)
+{
+    peers->is_applying = is_applying;
+}
+
+bool peers_may_seeds_have_cluster(const struct peers *peers)
+{
+    for (size_t i = peers_count(peers); i < peers->peer_count; i++) {
+        const struct peer *seed = peers->peers[i];
+        if (seed->claims.has_cluster || seed->error[0] == 0)
+            return true;
+    }
+    return false;
+}
+
+bool seeds_are_needed(const struct peers *peers)
+{
+    for (size_t i = 0; peers->self.cluster_id != 0 && i < peers->peer_count; i++) {
+        if (peer_active_link(peers->peers[i], PEERS_CONTROL) != NULL)
+            return false;
+    }
+    return peers->is_applying;
+}
+
+void seeds_record_answer(struct peers *peers, struct peer *seed, const struct hello *challenge,
+                         struct peers_view view)
+{
+    struct members members = *view.members;
+    if (members.count == 1) { /* A single node logs its address only when it adds a member. */
+        (void)snprintf(members.at[0].host, sizeof(members.at[0].host), "%s", seed->member.host);
+        members.at[0].port = seed->member.client_port;
+        members.at[0].peer_port = seed->member.port;
+    }
+    view.members = &members;
+    seed->claims.has_cluster = challenge->cluster_id != 0;
+    (void)snprintf(seed->error, sizeof(seed->error), "node %llu, which belongs to %s cluster",
+                   (unsigned long long)challenge->from_node, seed->claims.has_cluster ? "a" : "no");
+    (void)peers_store_view(peers, challenge->from_node, challenge->from_store, &view);
+}
+
+/* ---- the members ---- */
+
+void seeds_record_applicant(struct peers *peers, const struct hello *greeting,
+                            const struct member *address)
+{
+    if (!greeting->is_applying || address->host[0] == 0 || address->port == 0 ||
+        hello_check(greeting, &peers->self) != HELLO_WELCOME)
+        return;
+    struct peers_claim *claim = &peers->applicants[0];
+    for (size_t i = 1; i < MEMBERS_MAX && claim->member.node != greeting->from_node; i++) {
+        struct peers_claim *other = &peers->applicants[i];
+        if (other->member.node == greeting->from_node || other->last_us < claim->last_us)
+            claim = other;
+    }
+    *claim = (struct peers_claim){.member = *address, .last_us = peers->now.boot_us};
+    claim->member.node = greeting->from_node;
+}
+
+bool peers_take_applicant(struct peers *peers, struct member *out)
+{
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        struct peers_claim claim = peers->applicants[i];
+        peers->applicants[i] = (struct peers_claim){0};
+        *out = claim.member;
+        if (claim.member.node != 0 && peers->now.boot_us - claim.last_us < APPLICATION_US)
+            return true;
+    }
+    return false;
+}

@@ -1,0 +1,125 @@
+"""Nodes join by the address of any member, and leave when they exceed the node-max-file."""
+
+import os
+import signal
+import time
+
+import pytest
+
+from cluster import Cluster
+from quoin import StartFailed, same, wait_for
+
+SECONDS = 60
+
+
+def seeds(cluster, *numbers):
+    return ",".join(f"{cluster.address(number)}@{cluster.peer_port(number)}" for number in numbers)
+
+
+def join(cluster, number, *through, **directives):
+    cluster.make(number, [], join=seeds(cluster, *through), **directives).start(wait=False)
+
+
+def wait_for_voters(cluster, *numbers):
+    wait_for(lambda: {number: member["role"] for number, member in cluster.members().items()}
+             == dict.fromkeys(numbers, b"voter"), SECONDS, f"the voters {numbers}")
+
+
+def wait_for_line(server, text):
+    wait_for(lambda: text in server.log(), SECONDS, text)
+
+
+@pytest.mark.parametrize("memory_only", ["no", "yes"])
+def test_nodes_join_through_a_single_node_and_a_follower_and_return_without_their_disks(
+        memory_only):
+    with Cluster(1, count=4, memory_only=memory_only) as cluster:
+        cluster.on_leader("SET", "k", "v")
+        join(cluster, 3, 4, 2)  # The first address is dead, and the second one joins later.
+        join(cluster, 2, 1)
+        wait_for_voters(cluster, 1, 2, 3)
+        cluster.wait_until_equal()
+        cluster.kill(1)
+        join(cluster, 1, 5 - cluster.leader(other_than=1))
+        cluster.wait_for_answers(1)
+        wait_for_voters(cluster, 1, 2, 3)
+        cluster.transfer(1)
+        same(cluster.on_leader("GET", "k"), b"v")
+
+
+def test_a_removed_node_joins_again_only_with_its_next_start():
+    with Cluster(1, count=2) as cluster:
+        join(cluster, 2, 1)
+        wait_for_voters(cluster, 1, 2)
+        cluster.wait_until_equal()
+        cluster.transfer(1)
+        same(cluster.on_leader("RAFT", "REMOVE", 2), b"OK")
+        wait_for_voters(cluster, 1)
+        time.sleep(2)  # The node dials each second.
+        same(list(cluster.members()), [1])
+        cluster.restart(2)
+        wait_for_voters(cluster, 1, 2)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("memory_only", ["no", "yes"])
+def test_a_majority_with_the_leader_leaves_before_it_stops_and_returns_later(memory_only, tmp_path):
+    limit = tmp_path / "limit"
+    with Cluster(2, count=5, shards=3, node_max_file=limit, memory_only=memory_only) as cluster:
+        for number in (3, 4, 5):
+            join(cluster, number, 1)
+        wait_for_voters(cluster, 1, 2, 3, 4, 5)
+        cluster.wait_until_equal()
+        same(cluster.on_leader("MSET", *"a1b2c3d4"), b"OK")
+        cluster.transfer(5)
+        cluster.kill(3)
+        limit.write_text("2\n")
+        for number in (4, 5):
+            os.kill(cluster[number].pid, signal.SIGTERM)
+        same([cluster[number].wait_until_ended(SECONDS) for number in (4, 5)], [0, 0])
+        wait_for_voters(cluster, 1, 2)
+        same(cluster.on_leader("MSET", *"a5b6c7"), b"OK")
+        limit.write_text("4\n")
+        for number in (3, 4, 5):
+            cluster[number].start(wait=False)
+        wait_for(lambda: "numbers up to 4" in cluster[cluster.leader()].log(), SECONDS, "a refusal")
+        wait_for_voters(cluster, 1, 2, 3, 4)
+        same(cluster.on_leader("MGET", *"abcd"), [b"5", b"6", b"7", b"4"])
+
+
+def test_a_file_with_zero_or_without_a_whole_number_removes_nobody(tmp_path):
+    limit = tmp_path / "limit"
+    limit.write_text("0\n")
+    with Cluster(2, node_max_file=limit) as cluster:
+        limit.write_text("1")
+        wait_for_line(cluster[cluster.leader()], "expected one line with a number")
+        wait_for_voters(cluster, 1, 2)
+
+
+def test_a_founder_without_its_disk_founds_nothing_while_a_seed_has_a_cluster():
+    with Cluster(2) as cluster:
+        cluster.kill(1)
+        founder = cluster.make(1, [1], join=seeds(cluster, 1, 2))
+        founder.start(wait=False)
+        wait_for_line(founder, "node 2, which belongs to a cluster")
+        assert "this is the node itself" in founder.log() and "founded" not in founder.log()
+
+
+def test_a_node_with_another_secret_or_other_shards_does_not_join_and_logs_why():
+    with Cluster(1, count=3) as cluster:
+        join(cluster, 2, 1, cluster_secret="another")
+        join(cluster, 3, 1, shards=2)
+        wait_for_line(cluster[2], "different cluster-secret")
+        wait_for_line(cluster[3], "the cluster has 1")
+        same({number: member["role"] for number, member in cluster.members().items()},
+             {1: b"voter", 3: b"joining"})
+
+
+@pytest.mark.parametrize("directives, text", [
+    ({"node": 0}, "join: needs the directive node"),
+    ({"cluster_secret": ""}, "join: needs a cluster-secret"),
+    ({"join": "1=127.0.0.1:1"}, "expected up to 9 of host:port"),
+    ({"join": "192.0.2.1:1"}, "set bind or cluster-announce-ip"),
+], ids=["number", "secret", "syntax", "address"])
+def test_a_start_that_could_never_join_is_refused(directives, text):
+    with Cluster(1, start=False) as cluster, pytest.raises(StartFailed, match=text):
+        cluster.make(1, [], **{"join": "127.0.0.1:1"} | directives).start()
