@@ -83,7 +83,7 @@ class Scene:
         self.folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="quoin-test-"))
         mount(stack, self.folder, "1g")
         self.cluster = stack.enter_context(Cluster(3, has_links=True, start=False, shards=SHARDS,
-                                                   flush_bytes="1mb",
+                                                   flush_bytes="1mb", backup_age_max=0,
                                                    wal_segment_size="1mb", disk_reserve="16mb"))
         self.targets = {}
         for (number, node), port in zip(self.cluster.servers.items(), free_ports(3)):
