@@ -20,12 +20,17 @@ install_conda_minio() {
     install_conda_package "$PWD/build/conda/minio" minio-server
 }
 
-# $1 the folder, $2 the package. micromamba writes caches and a list of environments into the home directory, so it
+# Helm, kubectl and a control plane (tests/faults/helm_test.py).
+install_conda_kubernetes() {
+    install_conda_package "$PWD/build/conda/kubernetes" kubernetes-helm kubernetes-client kubernetes-server
+}
+
+# The folder, and the packages. micromamba writes caches and a list of environments into the home directory, so it
 # gets another one, and the user's settings by name.
 install_conda_package() {
     home=$PWD/build/conda/home
     [ ! -f "${HOME-}/.condarc" ] || export CONDARC="${CONDARC:-$HOME/.condarc}"
     [ -d "$1/bin" ] || ! has micromamba ||
         attempt "conda-${1##*/}" env -u XDG_CACHE_HOME HOME="$home" MAMBA_ROOT_PREFIX="$home" \
-            micromamba create -y -q -p "$1" --override-channels -c conda-forge "$2"
+            micromamba create -y -q --override-channels -c conda-forge -p "$@"
 }

@@ -7,19 +7,20 @@
 #include "base/util/assert.h"
 #include "check.h"
 #include "inspect/inspect.h"
+#include "kubernetes/commands.h"
 #include "recover.h"
 #include "status.h"
 
 static const struct tool_command *const commands[] = {
-    &status_command,  &check_command,   &backup_command,  &verify_command,
-    &restore_command, &recover_command, &inspect_command,
+    &status_command,  &check_command,   &backup_command,   &verify_command,      &restore_command,
+    &recover_command, &inspect_command, &replicas_command, &first_start_command,
 };
 
 static void print_help(FILE *to)
 {
     (void)fprintf(to, "usage: quoin-admin SUBCOMMAND [ARGUMENT ...]\n\n");
     for (size_t i = 0; i < COUNT_OF(commands); i++)
-        (void)fprintf(to, "  %-9s %s\n", commands[i]->name, commands[i]->summary);
+        (void)fprintf(to, "  %-12s %s\n", commands[i]->name, commands[i]->summary);
     (void)fprintf(to, "\nquoin-admin SUBCOMMAND --help explains a subcommand. The exit codes:\n\n"
                       "  0  success\n"
                       "  1  the data or the cluster has a problem\n"

@@ -1,0 +1,211 @@
+"""The chart of conf/helm, with the control plane of Kubernetes and a stand-in for the kubelet."""
+
+import concurrent.futures
+import contextlib
+import os
+import random
+import re
+import ssl
+import threading
+
+import pytest
+import yaml
+
+import readme
+from admin import ADMIN
+from kubelet import Kubelet
+from kubernetes_api import (BRIDGE, FILES, PROGRAMS, VARIABLES, api, start, start_control_plane,
+                            wait_until_it_answers)
+from machine import ISOLATED, Machine, prepare_namespaces, read, run, write
+from options import ROOT
+from quoin import ENDED_LOGS, program, same, wait_for
+from resp import Client
+
+MINIO = f"{ROOT}/build/conda/minio/bin/minio"
+REQUIRED = "conf/helm --set image.repository=quoin,secret=quoin"
+SECONDS = 120
+pytestmark = [*ISOLATED, pytest.mark.full, pytest.mark.skipif(
+    not os.path.exists(PROGRAMS) or not os.path.exists(MINIO),
+    reason="there is no Kubernetes: `deps/install full` gets it where micromamba is installed")]
+
+
+def shell(script, **how):
+    return run("sh", "-ec", script, env=VARIABLES, cwd=FILES, **how)
+
+
+@pytest.fixture(scope="module", autouse=True)
+def folder():
+    prepare_namespaces()
+    os.mkdir(FILES)
+    os.symlink(f"{ROOT}/conf", f"{FILES}/conf")
+
+
+@pytest.fixture(scope="module")
+def machines():
+    start_control_plane()
+    machine = Machine()
+    machine.add(program("quoin"), "/usr/bin/quoin-server")
+    machine.add(ADMIN, "/usr/bin/quoin-admin")
+    kubelet = Kubelet(api, machine.root)
+    for number in range(9):
+        kubelet.add_machine(f"{'abc'[number % 3]}{number}", "abc"[number % 3])
+    shell("kubectl label namespace default pod-security.kubernetes.io/enforce=restricted")
+    return kubelet
+
+
+@pytest.fixture
+def kubelet(machines):
+    yield machines
+    same(machines.failures, [])
+
+
+@contextlib.contextmanager
+def showing_logs(kubelet):
+    try:
+        yield
+    except Exception:
+        ENDED_LOGS.extend(kubelet.logs())
+        raise
+
+
+class Release:
+    def __init__(self, kubelet, name, password, tls=None):
+        self.kubelet, self.name, self.password, self.tls = kubelet, name, password, tls
+
+    def addresses(self, suffix=""):
+        return self.kubelet.names.get(f"{self.name}{suffix}.default.svc", [])
+
+    def call(self, *words, host=None):
+        with Client(6379, host=host or random.choice(self.addresses()), tls=self.tls) as client:
+            return client.pipeline(("AUTH", self.password), words)[1]
+
+    def pods(self):
+        """uid -> machine"""
+        found = api("GET", "/api/v1/pods?labelSelector=app.kubernetes.io/component=node,"
+                    f"app.kubernetes.io/instance={self.name}")["items"]
+        return {pod["metadata"]["uid"]: pod["spec"].get("nodeName") for pod in found}
+
+    def wait_for_size(self, count):
+        def has_size():
+            same(self.kubelet.failures, [])
+            return len(self.addresses()) == count == len(self.pods()) and \
+                [b"voter" in member for member in self.call("RAFT", "MEMBERS")] == [True] * count
+        wait_for(has_size, SECONDS, f"{count} voters")
+
+    @contextlib.contextmanager
+    def writing(self):
+        """Each request goes to any pod of the Service, and none may fail."""
+        def write_all():
+            while not is_over.wait(0.05):
+                key = random.choice(list(counts))
+                counts[key] += 1
+                same(self.call("INCR", key), counts[key])
+        is_over, counts = threading.Event(), dict.fromkeys("abcdefgh", 0)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            writer = pool.submit(write_all)
+            try:
+                yield
+            finally:
+                is_over.set()
+        writer.result()
+
+
+def test_the_members_follow_the_replicas_and_clients_notice_nothing(kubelet):
+    with showing_logs(kubelet):
+        guide = readme.text(f"{ROOT}/conf/guide/kubernetes.md")
+        shell(re.search(r"```sh\n(.*?)```", guide, re.S)[1])
+        release = Release(kubelet, "quoin", read(f"{FILES}/passwords.conf").split()[1])
+        release.wait_for_size(3)
+        founders, upgrade = release.pods(), "helm upgrade quoin conf/helm --reuse-values --set"
+        same(sorted(machine[0] for machine in founders.values()), ["a", "b", "c"])
+        assert "set it to 1" in shell(f"{upgrade} shards=2", code=1)
+        with release.writing():
+            shell(f"{upgrade} replicas=5")
+            release.wait_for_size(5)
+            wait_for(lambda: release.call("RAFT", "TRANSFER", 0, 5) == b"OK", SECONDS)
+            shell("kubectl scale statefulset quoin --replicas=3")
+            release.wait_for_size(3)
+            same(release.pods(), founders)
+            shell(f"{upgrade} replicas=3,config.maxclients=77")
+            wait_for(lambda: not release.pods().keys() & founders, SECONDS, "new pods")
+            release.wait_for_size(3)
+        same(release.call("CONFIG", "GET", "maxclients")[1], b"77")
+        shell("helm uninstall quoin; kubectl get pvc data-quoin-1 data-quoin-5")
+
+
+def test_with_tls_a_backup_starts_a_new_cluster_but_does_not_replace_a_lost_volume(kubelet):
+    os.makedirs(f"{FILES}/s3/bucket")
+    minio = start(MINIO, "server", "s3", MINIO_ROOT_USER="tester", MINIO_ROOT_PASSWORD="password",
+                  MINIO_BROWSER="off", MINIO_UPDATE="off")
+    write(f"{FILES}/a.conf", "requirepass a\ncluster-secret b\nuser saver on >c ~* &* +@all\n")
+    write(f"{FILES}/aws", f"AWS_ENDPOINT_URL=http://{BRIDGE}:9000\nAWS_ACCESS_KEY_ID=tester\n"
+                          "AWS_SECRET_ACCESS_KEY=password\nREDISCLI_AUTH=c\n")
+    values = f"{REQUIRED},secret=users,tls.secret=tls,tls.authClients=true"
+    with showing_logs(kubelet):
+        shell(f"""openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=q \
+                -addext subjectAltName=DNS:*.quoin-a-nodes.default.svc -keyout tls.key -out tls.crt
+            kubectl create secret generic tls --from-file=tls.key,tls.crt,ca.crt=tls.crt
+            kubectl create secret generic users --from-file=a.conf
+            kubectl create secret generic aws --from-env-file=aws
+            helm install quoin-a {values},replicas=1,founders=1 \
+                --set backup.to=s3://bucket/a,backup.user=saver,backup.secret=aws""")
+        tls = ssl.create_default_context(cafile=f"{FILES}/tls.crt")
+        tls.check_hostname = False
+        tls.load_cert_chain(f"{FILES}/tls.crt", f"{FILES}/tls.key")
+        old, new = (Release(kubelet, name, "a", tls) for name in ("quoin-a", "quoin-b"))
+        old.wait_for_size(1)
+        same(old.call("SET", "k", "saved"), b"OK")
+        wait_until_it_answers(minio, "HTTP", 9000, "/minio/health/cluster")
+        shell(f"""kubectl create job now --from=cronjob/quoin-a
+            kubectl wait job/now --for=condition=Complete --timeout=60s
+            helm install quoin-b {values},shards=2,sentinel.enabled=true \
+                --set restore.from=s3://bucket/a,restore.secret=aws""")
+        new.wait_for_size(3)
+        same(new.call("GETSET", "k", "newer"), b"saved")
+        with Client(26379, host=new.addresses("-sentinel")[0], tls=tls) as client:
+            host, port = wait_for(lambda: client("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"))
+        same((new.call("PING", host=kubelet.names[host.decode()][0]), port), (b"PONG", b"6379"))
+        shell("kubectl delete pvc/data-quoin-b-1 pod/quoin-b-1")
+        new.wait_for_size(3)
+        same([new.call("GET", "k", host=host) for host in new.addresses()], [b"newer"] * 3)
+        assert "nothing is restored" in read(list(kubelet.pods.values())[-1].log_path)
+
+
+# --- Only the templates ---------------------------------------------------------------------------
+
+def render(values):
+    write(f"{FILES}/values", values)
+    text = shell(f"helm template shop {REQUIRED} -f values 2>errors || cat errors")
+    return {one["kind"]: one for one in yaml.safe_load_all(text) if one}
+
+
+def test_each_mistake_in_the_values_is_refused_by_name():
+    for values, words in {"replica=5": "'replica'", "replicas=10": "replicas",
+                          "replicas=1": "set founders", "secret=": "set secret",
+                          "config.port=1": "remove config.port", "config.node=1": "config.node",
+                          "config.requirepass=a": "into the Secret", "backup.to=/here": "backup",
+                          "backup.to=s3://b": "needs backup.secret",
+                          "prometheus.monitor=true": "needs prometheus.secret"}.items():
+        assert words in shell(f"helm template {REQUIRED},{values}", code=1), values
+
+
+def test_yaml_changes_no_directive():
+    objects = render("config: {appendfsync: no, key-group: [a 1, b 2], maxdata: 20000000000, "
+                     "save: '', timeout: 0}")
+    same(objects["ConfigMap"]["data"]["quoin.conf"].splitlines()[-6:],
+         ["appendfsync no", "key-group a 1", "key-group b 2", "maxdata 20000000000", 'save ""',
+          "timeout 0"])
+
+
+def test_the_policy_the_monitor_the_rules_and_the_version_fit_the_pods():
+    objects = render("{prometheus: {monitor: true, rules: true, secret: s}, tls: {secret: t}, "
+                     "networkPolicy: {clients: []}}")
+    pod = objects["StatefulSet"]["spec"]["template"]
+    policy, monitor = objects["NetworkPolicy"]["spec"], objects["PodMonitor"]["spec"]
+    same([policy["podSelector"], monitor["selector"]],
+         [{"matchLabels": pod["metadata"]["labels"]}] * 2)
+    same([len(rule["from"]) for rule in policy["ingress"]], [1])
+    same(monitor["podMetricsEndpoints"][0]["scheme"], "https")
+    same(objects["PrometheusRule"]["spec"],
+         yaml.safe_load(read(f"{ROOT}/conf/prometheus/alerts.yml")))
+    same(pod["spec"]["containers"][0]["image"], f"quoin:{run(ADMIN, '--version').split()[1]}")

@@ -1,0 +1,6 @@
+/* The subcommands that the pods of the Helm chart run (conf/helm). The image has no shell. */
+#pragma once
+
+#include "../tool.h"
+
+extern const struct tool_command replicas_command, first_start_command;

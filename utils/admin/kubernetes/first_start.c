@@ -1,0 +1,102 @@
+/* quoin-admin first-start: a restore that each pod may run before each of its starts. An empty
+ * directory is not enough reason for it: node 1 may have lost its volume, and would then bring
+ * old data back beside the cluster. So the rule is that of raft/membership/formation.h. */
+#include <unistd.h>
+
+#include "../backup/commands.h"
+#include "../s3/fetch.h"
+#include "base/os/path.h"
+#include "base/util/mem.h"
+#include "commands.h"
+#include "ops/repair/restoring.h"
+#include "raft/membership/formation.h"
+
+enum { TIMEOUT_S = 3, ROUNDS_PER_NOTE = 10 };
+
+enum cluster_found { CLUSTER_ABSENT, CLUSTER_UNKNOWN, CLUSTER_PRESENT };
+
+static bool has_file(const char *dir, const char *name)
+{
+    char *path = path_new(dir, name);
+    bool exists = access(path, F_OK) == 0;
+    mem_free(path);
+    return exists;
+}
+
+/* Like a probe of Kubernetes, the request carries no secret and verifies no certificate. */
+static enum cluster_found probe_node(const char *url, bool is_founder)
+{
+    struct fetch fetch = {0};
+    fetch_begin(&fetch, "GET", url, TIMEOUT_S);
+    (void)curl_easy_setopt(fetch.curl, CURLOPT_NOPROXY, "*");
+    (void)curl_easy_setopt(fetch.curl, CURLOPT_SSL_VERIFYPEER, 0L);
+    (void)curl_easy_setopt(fetch.curl, CURLOPT_SSL_VERIFYHOST, 0L);
+    bool is_ready = fetch_run(&fetch);
+    bool has_no_cluster = fetch.status == 0
+                              ? !is_founder
+                              : strstr(string_of(&fetch.body), FORMATION_WAITING_TEXT) != NULL;
+    fetch_fini(&fetch);
+    return is_ready ? CLUSTER_PRESENT : has_no_cluster ? CLUSTER_ABSENT : CLUSTER_UNKNOWN;
+}
+
+static enum cluster_found probe_other_nodes(const struct tool *tool, uint64_t founders, bool notes)
+{
+    const char *pattern = tool_option(tool, "--ready"), *mark = strchr(pattern, '*');
+    enum cluster_found result = CLUSTER_ABSENT;
+    for (unsigned node = 2; node <= MEMBERS_MAX && result != CLUSTER_PRESENT; node++) {
+        struct buf url = {0};
+        buf_printf(&url, "%.*s%u%s", (int)(mark - pattern), pattern, node, mark + 1);
+        enum cluster_found found = probe_node(string_of(&url), node <= founders);
+        if (found == CLUSTER_UNKNOWN && notes)
+            tool_note(tool, "waiting until %s is ready, or has no cluster", string_of(&url));
+        result = found > result ? found : result;
+        buf_free(&url);
+    }
+    return result;
+}
+
+static enum tool_exit run(struct tool *tool)
+{
+    const char *dir = tool_option(tool, "--dir");
+    uint64_t node = 0, founders = 0;
+    if (!tool_number_option(tool, "--node", 1, INT32_MAX, &node) ||
+        !tool_number_option(tool, "--founders", 1, MEMBERS_MAX, &founders))
+        return TOOL_UNABLE;
+    if (strchr(tool_option(tool, "--ready"), '*') == NULL)
+        return tool_fail(tool, TOOL_UNABLE, "--ready needs a * for the number of the node");
+    if (node != 1 || (has_file(dir, IDENTITY_FILE) && !has_file(dir, RESTORING_FILE)))
+        return TOOL_OK;
+    enum cluster_found found;
+    for (unsigned round = 0;
+         (found = probe_other_nodes(tool, founders, round % ROUNDS_PER_NOTE == 0)) ==
+         CLUSTER_UNKNOWN;
+         round++)
+        (void)sleep(1);
+    if (found == CLUSTER_ABSENT)
+        return restore_command.run(tool);
+    tool_note(tool, "the cluster exists, so nothing is restored");
+    return TOOL_OK;
+}
+
+static const struct tool_option options[] = {
+    {"--dir", "DIR", "the data directory", true},
+    {"--node", "N", "the number of this node", true},
+    {"--founders", "N", "the nodes up to this number must answer", true},
+    {"--ready", "URL", "/ready of the other nodes, with * for their numbers", true},
+    {"--time", "TIME", "as for restore", false},
+    {"--shards", "N", "as for restore", false},
+    {"--key-group", "GROUPS", "as for restore", false},
+    {"--force", NULL, "move the data of an interrupted restore to a subdirectory", false},
+    {0},
+};
+
+const struct tool_command first_start_command = {
+    .name = "first-start",
+    .summary = "for the Helm chart: restore, unless the cluster exists",
+    .description =
+        "Restores the backup if this is node 1, it has no data, and the other nodes wait\n"
+        "for a cluster. Does nothing if one of them is ready. Otherwise it waits.\n",
+    .operand = "DEST",
+    .options = options,
+    .run = run,
+};
