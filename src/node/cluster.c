@@ -551,6 +551,7 @@ void node_update_cluster(struct node *node)
     if (node->peers == NULL)
         return;
     refuse_clients_beside_rival(node);
+    node_audit_members(node);
     membership_update_links(node->membership);
     snapshots_step(node->snapshots, node->now.boot_us, &node->limits.snapshots);
     membership_step(node->membership, node->now.boot_us);

@@ -113,6 +113,7 @@ struct node {
     struct health *health;
     struct resident *resident;
     struct shard_published *published; /* one for each shard */
+    uint64_t audited_members_version;  /* of shard 0 */
 
     struct turn_time now;
     struct clock_guard *clock_guard;
@@ -228,3 +229,8 @@ void node_record_delays(struct node *node);
 void node_adopt_epoch(struct node *node);
 /* Returns false if the node must be opened again, in a new epoch. */
 MUST_USE bool node_continue_epoch(struct node *node);
+
+/* ---- audit_events.c ---- */
+
+void node_audit_repair(struct node *node);
+void node_audit_members(struct node *node);

@@ -23,6 +23,7 @@
 #include "raft/wal/journal.h"
 #include "raft/wal/wal_metrics.h"
 #include "router/forward/origin.h"
+#include "server/access/audit.h"
 #include "server/resp/tls_settings.h"
 #include "server/sqs/jobs.h"
 
@@ -562,9 +563,11 @@ static bool open_server(struct node *node, struct buf *error)
     };
     server_open(node->server, &options);
     if (!server_load_users(node->server, node->options.acl_text, error) ||
-        !server_open_audit_log(node->server, error) ||
+        !audit_open_file(server_audit(node->server), error) ||
         !server_load_certificates(node->server, error))
         return false;
+    node_audit_repair(node);
+    node->audited_members_version = shard_members_version(node_shard(node, 0));
     node_doubt_users(node);
     const char *why;
     if (!node->options.has_sockets || server_listen(node->server, &why))

@@ -167,9 +167,9 @@ bool server_load_users(struct server *server, struct buf *acl_text, struct buf *
     return users_create_configured(&server->sessions.users, acl_text, error);
 }
 
-bool server_open_audit_log(struct server *server, struct buf *error)
+struct audit *server_audit(struct server *server)
 {
-    return audit_open_file(server->sessions.audit, error);
+    return server->sessions.audit;
 }
 
 bool server_load_certificates(struct server *server, struct buf *error)

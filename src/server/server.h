@@ -98,8 +98,7 @@ void server_confirm_users(struct server *server, uint64_t time_us, bool has_lead
 /* Returns whether the users are stale, or will be in a few seconds unless they are confirmed. */
 bool server_has_old_users(const struct server *server);
 
-/* Returns false, with the reason in *error, if the file of audit-log cannot be written. */
-MUST_USE bool server_open_audit_log(struct server *server, struct buf *error);
+struct audit *server_audit(struct server *server);
 
 /* Loads the certificates for tls-port. If a file is invalid, returns false, and *error has its name
  * and the reason. Called once, before server_listen. */

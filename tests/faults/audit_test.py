@@ -7,9 +7,11 @@ import struct
 
 import pytest
 
+from admin import admin
 from cluster import Cluster
 from observing import observe, wait_for_finding
-from quoin import E, Server, StartFailed, ask, asks, same, wait_for
+from quoin import E, Server, StartFailed, ask, asks, free_ports, same, wait_for
+from resp import Client
 
 
 def lines(server):
@@ -108,3 +110,28 @@ def test_the_file_is_created_again_and_its_failure_is_a_finding(tmp_path):
         ask(client, "FLUSHDB", "OK")
         same(json.loads(path.read_text())["action"], "flushdb")
         same(observe(server, "HEALTH")["verdict"], "ok")
+
+
+def test_a_restore_and_a_recovery_are_recorded_once_with_the_person(tmp_path):
+    with Server() as old, Server(start=False, audit_log=tmp_path / "audit") as new:
+        admin("backup", tmp_path / "backup", "-p", old.port, code=0)
+        for words in ("restore", tmp_path / "backup"), ("recover", "--force"):
+            admin(*words, "--dir", new.data, code=0, env={"SUDO_USER": "ann"})
+            new.start().stop()
+        new.start()
+        found = list(map(json.loads, (tmp_path / "audit").read_text().splitlines()))
+        same([(line["action"], line["user"], line["address"]) for line in found],
+             [(action, "ann", socket.gethostname()) for action in ("restore", "recover")])
+        same(found[0]["arguments"][0], str(tmp_path / "backup"))
+
+
+def test_a_join_without_a_command_and_a_failover_by_sentinel_are_recorded():
+    first, second = free_ports(2)
+    with Cluster(1, count=2, sentinel_port=first) as nodes:
+        nodes.make(2, [], join=f"{nodes.address(1)}@{nodes.peer_port(1)}", sentinel_port=second)
+        nodes.start(2)
+        wait_for(lambda: f"members 1={nodes.address(1)} voter 2={nodes.address(2)} voter done"
+                 in summary(nodes[1], "") + summary(nodes[2], ""))
+        with Client(first) as client:
+            wait_for(lambda: client("SENTINEL", "FAILOVER", "mymaster") == b"OK")
+        same(lines(nodes[1])[-1]["action"], "sentinel|failover")

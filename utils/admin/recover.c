@@ -8,14 +8,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "inspect/scratch.h"
-#include "json.h"
+#include "base/os/clock.h"
 #include "base/os/disk_read_only.h"
 #include "base/os/lock.h"
 #include "base/os/path.h"
 #include "base/os/random.h"
 #include "fsm/blob/kv_values.h"
 #include "fsm/leveldb/kv_leveldb.h"
+#include "inspect/scratch.h"
+#include "json.h"
+#include "ops/repair/note.h"
 #include "ops/repair/recover.h"
 
 enum { CACHE_SIZE = 8 << 20 };
@@ -155,6 +157,10 @@ static enum tool_exit run_plan(struct tool *tool, struct recover_options options
         buf_append_string(&error, "; remove the cause, and run this command again");
         return tool_fail_with(tool, TOOL_UNABLE, &error);
     }
+    if (!repair_note_write(disk_real(), options.dir, clock_wall_us(),
+                           (const char *[]){"recover", NULL}, &error))
+        tool_note(tool, "the audit log will lack this recovery: %.*s", (int)error.size,
+                  (const char *)error.data);
     buf_free(&error);
     return TOOL_OK;
 }

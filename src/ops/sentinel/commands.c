@@ -3,6 +3,7 @@
 #include "commands/core/call.h"
 #include "commands/core/help.h"
 #include "ops/sentinel/internal.h"
+#include "server/access/audit.h"
 #include "server/request/finish.h"
 #include "server/request/requests.h"
 
@@ -153,6 +154,7 @@ static void fail_over(struct call *c)
         call_error(c, "NOGOODSLAVE No other node with a sentinel-port can serve");
     } else {
         monitor_name(&sentinel->monitor, successor);
+        audit_record_done(c->session, "sentinel|failover");
         sentinel_refresh(sentinel);
         reply_ok(&c->reply);
     }

@@ -208,26 +208,35 @@ static void append_text(struct buf *line, const char *before, struct bytes text)
     buf_append_string(line, text.size > TEXT_SIZE_MAX ? "...\"" : "\"");
 }
 
+static struct buf *begin_event(struct audit *audit, const struct audit_event *event,
+                               const char *result)
+{
+    struct buf *line = &audit->lines[++audit->last_id % AUDIT_LINES_KEPT];
+    uint64_t time_ms = event->wall_us / 1000;
+    char time[32];
+    struct tm parts = {0};
+    (void)gmtime_r(&(time_t){(time_t)(time_ms / 1000)}, &parts);
+    (void)strftime(time, sizeof(time), "%Y-%m-%dT%H:%M:%S", &parts);
+    buf_clear(line);
+    buf_printf(line, "{\"time\":\"%s.%03" PRIu64 "Z\",\"node\":%" PRIu64, time, time_ms % 1000,
+               audit->node_id);
+    append_text(line, ",\"user\":", event->user);
+    append_text(line, ",\"address\":", event->address);
+    append_text(line, ",\"action\":", event->action);
+    append_text(line, ",\"result\":", bytes_of_string(result));
+    return line;
+}
+
 /* The address of a client of another node is not known here. */
 static struct buf *begin_line(const struct session *session, struct bytes user, const char *action,
                               const char *result)
 {
-    struct audit *audit = session->sessions->audit;
-    struct buf *line = &audit->lines[++audit->last_id % AUDIT_LINES_KEPT];
-    uint64_t now_ms = session->sessions->now.wall_us / 1000;
-    char time[32], address[NET_ADDRESS_TEXT_SIZE] = "";
-    struct tm parts = {0};
-    (void)gmtime_r(&(time_t){(time_t)(now_ms / 1000)}, &parts);
-    (void)strftime(time, sizeof(time), "%Y-%m-%dT%H:%M:%S", &parts);
+    char address[NET_ADDRESS_TEXT_SIZE] = "";
     if (!session->front_end->has_remote_clients)
         session_format_peer_address(session, address);
-    buf_clear(line);
-    buf_printf(line, "{\"time\":\"%s.%03" PRIu64 "Z\",\"node\":%" PRIu64, time, now_ms % 1000,
-               audit->node_id);
-    append_text(line, ",\"user\":", user);
-    append_text(line, ",\"address\":", bytes_of_string(address));
-    buf_printf(line, ",\"action\":\"%s\",\"result\":\"%s\"", action, result);
-    return line;
+    struct audit_event event = {session->sessions->now.wall_us, user, bytes_of_string(address),
+                                bytes_of_string(action)};
+    return begin_event(session->sessions->audit, &event, result);
 }
 
 static void end_line(struct audit *audit, struct buf *line)
@@ -326,6 +335,25 @@ void audit_record_inner(const struct exec_inner *inner)
     else if (inner->in_script)
         end_line(inner->session->sessions->audit,
                  describe_request(inner->session, action, &request, "in script"));
+}
+
+/* ---- other events ---- */
+
+void audit_record_done(const struct session *session, const char *action)
+{
+    end_line(session->sessions->audit, begin_line(session, user_of(session), action, "done"));
+}
+
+bool audit_record_event(struct audit *audit, const struct audit_event *event,
+                        struct bytes arguments)
+{
+    struct buf *line = begin_event(audit, event, "done");
+    buf_append_string(line, ",\"arguments\":[");
+    for (const char *comma = ""; arguments.size > 0 && line->size < LINE_SIZE_MAX; comma = ",")
+        append_text(line, comma, bytes_take_until(&arguments, 0));
+    buf_append_u8(line, ']');
+    end_line(audit, line);
+    return !audit->is_failing;
 }
 
 /* ---- refusals ---- */

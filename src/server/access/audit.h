@@ -44,6 +44,19 @@ void audit_record_failure(const struct session *session, const struct command *c
 void audit_record_inner(const struct exec_inner *inner);
 void audit_record_failed_login(const struct session *session, struct bytes user);
 
+/* For a command of another port, after its success. */
+void audit_record_done(const struct session *session, const char *action);
+
+struct audit_event {
+    uint64_t wall_us;
+    struct bytes user, address, action;
+};
+
+/* For an event without a session. Each argument ends with a 0 byte. Returns false if the file lacks
+ * the line. */
+bool audit_record_event(struct audit *audit, const struct audit_event *event,
+                        struct bytes arguments);
+
 /* The lines have the ids from 1 to audit_last_id. audit_line returns one of the last
  * AUDIT_LINES_KEPT without its end, which is valid until the next one is recorded. */
 uint64_t audit_last_id(const struct audit *audit);

@@ -19,6 +19,7 @@
 #include "base/os/path.h"
 #include "base/os/random.h"
 #include "ops/repair/files.h"
+#include "ops/repair/note.h"
 #include "ops/repair/quarantine.h"
 #include "ops/repair/recover.h"
 #include "ops/repair/restoring.h"
@@ -150,7 +151,11 @@ static enum tool_exit mark_finished(struct restoration *work)
 {
     struct disk *disk = disk_real();
     char *path = path_new(work->dir, RESTORING_FILE);
-    bool is_ok = repair_check(disk->ops->remove(disk, path), path, &work->error) &&
+    char time[TOOL_TIME_SIZE];
+    const char *words[] = {"restore", work->tool->operand, tool_format_time(work->time_us, time),
+                           NULL};
+    bool is_ok = repair_note_write(disk, work->dir, clock_wall_us(), words, &work->error) &&
+                 repair_check(disk->ops->remove(disk, path), path, &work->error) &&
                  repair_sync_dir(disk, work->dir, &work->error);
     mem_free(path);
     return is_ok ? TOOL_OK : TOOL_UNABLE;
