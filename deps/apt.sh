@@ -36,24 +36,47 @@ mirror_of() {
         sed -n "s/^$1 //p" | head -n 1 | grep .
 }
 
-# The libraries of the server for aarch64, unpacked into build/arm64 for tests/build/platforms_test.py.
+# The libraries for aarch64, unpacked into build/arm64 for `make dist`. Remove the folder to get newer versions.
+has_arm64_libraries() {
+    [ "$(cat build/arm64/wanted 2>/dev/null)" = "$(wanted_libraries)" ]
+}
+
+wanted_libraries() {
+    awk '$1 == "build" && $2 ~ /^pc:/ && $3 !~ /llhttp/ { print $3 }' deps/packages.txt
+}
+
 install_arm64_libraries() {
-    [ -d build/arm64 ] || ! has apt-get || attempt arm64-libraries unpack_arm64_libraries
+    has_arm64_libraries || ! has apt-get || attempt arm64-libraries unpack_arm64_libraries
 }
 
 unpack_arm64_libraries() {
     folder=$PWD/build/deps/arm64
-    libraries=$(awk '$1 == "build" && $2 ~ /^pc:/ && $3 !~ /llhttp/ { print $3 }' deps/packages.txt)
+    libraries=$(wanted_libraries)
     ! is_offered libllhttp-dev || libraries="$libraries libllhttp-dev"
+    rm -rf "$folder"
     set -- "$folder" -o APT::Architecture=arm64 -o APT::Architectures=arm64
     apt_apart "$@" update # A source without this architecture may fail.
     # shellcheck disable=SC2086 # several packages
     apt_apart "$@" --download-only install $libraries || return
-    for package in "$folder"/archives/lib*.deb "$folder"/archives/zlib*.deb; do
+    for package in "$folder"/archives/*.deb; do
         case ${package##*/} in
-        libc6* | libgcc*) ;; # The cross compiler has its own.
-        *) [ ! -e "$package" ] || dpkg-deb --extract "$package" "$folder/root" || return ;;
+        libc6-dev* | libgcc-*-dev*) ;; # The cross compiler has its own.
+        lib* | zlib* | gcc-*-base*) unpack_package "$package" "$folder/root" || return ;;
         esac
     done
-    mv "$folder/root" build/arm64 && rm -rf "$folder"
+    # An absolute link would lead out of the folder, and the linker would silently take the static library.
+    find "$folder/root" -lname '/*' | while read -r link; do
+        ln -sfnr "$folder/root$(readlink "$link")" "$link"
+    done
+    wanted_libraries >"$folder/root/wanted"
+    rm -rf build/arm64 && mv "$folder/root" build/arm64 && rm -rf "$folder"
+}
+
+# $1 the file, $2 the root. The records let dpkg-query find the package of a library, and so its license.
+unpack_package() {
+    records=$2/var/lib/dpkg
+    mkdir -p "$records/info" && files=$(dpkg-deb --vextract "$1" "$2") || return
+    echo "$files" | sed -n 's|^\.\(.*[^/]\)$|\1|p' >"$records/info/$(dpkg-deb --field "$1" Package).list"
+    printf 'Status: install ok unpacked\n%s\n\n' \
+        "$(dpkg-deb --field "$1" Package Source Version Architecture Maintainer Description)" >>"$records/status"
 }

@@ -48,22 +48,52 @@ release: ## build/release/quoin-server, which is faster; needs gcc, and takes ab
 PREFIX     ?= /usr/local
 SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX:%/=%)),,$(PREFIX))/etc
 VERSION    := $(shell sed -n 's/^.define QUOIN_VERSION "\([^"]*\)".*/\1/p' src/base/codec/redis_version.h 2>/dev/null)
-DEB        ?= $(BUILD)/quoin_$(VERSION)-1_$(shell dpkg --print-architecture).deb
 PROGRAMS   := VERSION=$(VERSION) SERVER=$(SERVER) ADMIN=$(ADMIN)
 INSTALL    := $(PROGRAMS) PREFIX="$(PREFIX)" SYSCONFDIR="$(SYSCONFDIR)" DESTDIR="$(DESTDIR)" utils/package/install
-COMPILED_IN := liblua5.1-0-dev $(if $(LLHTTP_SRC),node-llhttp) $(if $(filter /usr/share/%,$(CHARTS)),libjs-dygraphs)
 
-.PHONY: install uninstall deb lintian
+.PHONY: install uninstall
 install: all ## install programs, manuals and the service in PREFIX=/usr/local and /etc, below DESTDIR
 	$(call show,INSTALL $(DESTDIR)$(PREFIX))$(INSTALL)
 
 uninstall: ## remove them again, but keep the configuration and the data
 	$(call show,UNINSTALL $(DESTDIR)$(PREFIX))$(INSTALL) --remove
 
-deb: all release ## pack the same files, with the server of `make release`, as a Debian package in build/
-	@deps/install --dry-run deb
-	$(call show,DEB $(DEB))$(PROGRAMS) SERVER=$(RELEASE) COMPILED_IN="$(COMPILED_IN)" utils/package/deb "$(DEB)"
+# --- The files of a release, made on Debian ----------------------------------------------------
+
+DIST        ?= $(BUILD)/dist
+COMPILED_IN := liblua5.1-0-dev $(if $(LLHTTP_SRC),node-llhttp) $(if $(filter /usr/share/%,$(CHARTS)),libjs-dygraphs)
+# $(call pack,KIND[,ARGUMENTS]) adds a file to $(DIST).
+pack = $(call show,PACK $(DIST) ($@))$(PROGRAMS) COMPILED_IN="$(COMPILED_IN)" utils/package/pack $1 "$(DIST)" $(or $2,$(RELEASE) $(ADMIN))
+
+CC_AARCH64 ?= aarch64-linux-gnu-gcc
+ARM64      := build/arm64
+AARCH64    := $(BUILD)/aarch64/quoin-server $(BUILD)/aarch64/quoin-admin
+
+# A missing package is reported before the long build.
+NEEDS := $(patsubst %,needs-%,deb image dist)
+.PHONY: deb lintian image dist dist-native dist-aarch64 $(NEEDS)
+$(NEEDS): needs-%:
+	@deps/install --dry-run $*
+release: $(filter $(NEEDS),$(MAKECMDGOALS:%=needs-%))
+
+deb: needs-deb all release ## the Debian package, in build/dist
+	$(call pack,deb)
 
 lintian: deb ## check this package with lintian
 	@deps/install lintian
-	lintian --fail-on error --tag-display-limit 0 "$(DEB)"
+	lintian --fail-on error --tag-display-limit 0 "$(DIST)"/quoin_$(VERSION)-1_*.deb
+
+image: needs-image all release ## the OCI image, in build/dist; needs no daemon
+	$(call pack,image)
+
+dist: dist-native $(if $(filter aarch64,$(shell uname -m)),,dist-aarch64) ## archives for any Linux on x86-64 and aarch64, in build/dist
+
+dist-native: all release
+	$(call pack,archive)
+
+dist-aarch64: needs-dist all
+	@PKG_CONFIG_SYSROOT_DIR=$(ARM64) PKG_CONFIG_LIBDIR=$(ARM64)/usr/lib/aarch64-linux-gnu/pkgconfig \
+	    $(MAKE) BUILD=$(BUILD)/aarch64 CC="$(CC_AARCH64)" AR=aarch64-linux-gnu-ar $(AARCH64) \
+	    CPPFLAGS="$(CPPFLAGS) -isystem $(ARM64)/usr/include/aarch64-linux-gnu" \
+	    LDFLAGS="$(LDFLAGS) -Wl,-rpath-link,$(ARM64)/usr/lib/aarch64-linux-gnu:$(ARM64)/lib/aarch64-linux-gnu"
+	$(call pack,archive,$(AARCH64) --system $(ARM64))

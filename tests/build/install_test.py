@@ -86,7 +86,8 @@ def test_the_manifest_is_well_formed_and_has_all_names_that_a_build_needs():
     with open(f"{ROOT}/deps/packages.txt") as manifest:
         rows = [line.split(None, 6) for line in manifest if line.strip() and line[0] != "#"]
     for group, there_if, *names, _why in rows:
-        assert re.fullmatch(r"(build|headers|test|full|bench|coverage|release|deb|lintian)\??",
+        assert re.fullmatch(r"(build|headers|test|full|bench|coverage|release|deb|lintian|image"
+                            r"|dist)\??",
                             group)
         assert re.fullmatch(rf"-|{sign}(\|{sign})*", there_if), there_if
         assert len(names) == 4 and names[0] not in ("=", "-"), names

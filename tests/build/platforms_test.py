@@ -10,13 +10,13 @@ import urllib.request
 import pytest
 import redis
 
-from building import make, run, started
+from building import complaint, make, run, started
+from machine import make_words
 from options import ROOT
 from quoin import free_port
 
 pytestmark = [pytest.mark.full, pytest.mark.idle]
 
-ARM64 = f"{ROOT}/build/arm64"
 SOURCES = [path for pattern in ("src/**/*.c", "utils/admin/**/*.c")
            for path in sorted(glob.glob(pattern, root_dir=ROOT, recursive=True))]
 
@@ -57,24 +57,25 @@ def test_gcc_16_has_no_warning_about_the_programs(library_headers):
 @pytest.fixture(params=[pytest.param("clang --target=aarch64-linux-gnu", id="clang"),
                         pytest.param("aarch64-linux-gnu-gcc", id="gcc", marks=pytest.mark.soak)])
 def arm_build(request, tmp_path_factory):
-    """The server and the lines of make. One build has four duties: its compiler, aarch64, -O0, and
-    no dygraphs. tidy/style_test.py shows that clang has no warning about the other programs."""
-    if not os.path.isdir(ARM64):
-        pytest.skip("there are no libraries for arm64: `deps/install full` gets them on Debian")
+    """The unpacked archive and the lines of make. One build has four duties: its compiler, aarch64,
+    -O0, and no dygraphs. tidy/style_test.py shows that clang has no warning about the tests."""
+    if (check := run("deps/install", "--dry-run", "dist")).returncode != 0:
+        pytest.skip(check.stderr)
     build = tmp_path_factory.mktemp("aarch64")
-    libraries = f"{ARM64}/usr/lib/aarch64-linux-gnu:{ARM64}/lib/aarch64-linux-gnu"
-    lines = make(f"BUILD={build}", f"{build}/quoin-server", "WERROR=1", f"DYGRAPHS={build}/absent",
-                 CC=request.param, AR="aarch64-linux-gnu-ar", CFLAGS="-O0",
-                 CPPFLAGS=f"-isystem {ARM64}/usr/include/aarch64-linux-gnu",
-                 LDFLAGS=f"-Wl,-rpath-link,{libraries}", PKG_CONFIG_SYSROOT_DIR=ARM64,
-                 PKG_CONFIG_LIBDIR=f"{ARM64}/usr/lib/aarch64-linux-gnu/pkgconfig")
-    yield ["qemu-aarch64", "-L", "/usr/aarch64-linux-gnu", "-E",
-           f"LD_LIBRARY_PATH=/usr/aarch64-linux-gnu/lib:{libraries}", build / "quoin-server"], lines
+    lines = make(*make_words("dist-aarch64")[1:], f"BUILD={build}", "WERROR=1",
+                 f"DYGRAPHS={build}/absent", CC_AARCH64=request.param, CFLAGS="-O0")
+    shutil.unpack_archive(*build.glob("dist/*.tar.gz"), build)
+    yield *build.glob("quoin-*-linux-aarch64"), lines
     shutil.rmtree(build)
 
 
-def test_a_server_for_aarch64_at_o0_without_dygraphs_works_under_qemu(arm_build, tmp_path):
-    server, lines = arm_build
+def test_the_archive_for_aarch64_at_o0_without_dygraphs_works_under_qemu(arm_build, tmp_path):
+    top, lines = arm_build
+    server, admin = (["qemu-aarch64", top / "lib" / name, "--library-path", top / "lib",
+                      top / "libexec" / name] for name in ("quoin-server", "quoin-admin"))
+    if os.uname().machine != "aarch64":
+        assert "This archive is for aarch64" in complaint(run(top / "bin/quoin-server"))
+    assert {"libc6", "libexpat1", "libstdc++6"} <= set(os.listdir(top / "licenses"))
     assert sum("will have no charts" in line for line in lines) == 1
     port, http, log = free_port(), free_port(), tmp_path / "log"
     words = [*server, "--bind", "127.0.0.1", "--port", port, "--http-port", http,
@@ -94,6 +95,7 @@ def test_a_server_for_aarch64_at_o0_without_dygraphs_works_under_qemu(arm_build,
         client = redis.Redis("127.0.0.1", port, socket_timeout=60)
         assert client.mget("greeting", "number") == [b"hello", b"1.5"]
         assert client.lindex("list", 999) == b"999"
+        assert run(*admin, "backup", tmp_path / "backup", "-p", port).returncode == 0
         process.send_signal(signal.SIGTERM)
         assert process.wait(60) == 0
 

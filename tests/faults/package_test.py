@@ -23,6 +23,8 @@ CONFIGURATION = "/etc/quoin/quoin.conf"
 LOG = "/var/log/quoin/quoin.log"
 PORT, HTTP_PORT = 6379, 6390  # the network namespace is this program's own
 RELOAD = "--system daemon-reload"
+ENABLED = ["/etc/systemd/system/multi-user.target.wants/quoin.service",
+           "/etc/systemd/system/timers.target.wants/quoin-backup.timer"]
 
 
 def install(machine):
@@ -72,6 +74,8 @@ def test_the_package_is_installed_upgraded_removed_and_purged():
     with Machine() as machine:
         assert "Quoin is not started yet" in install(machine)
         same(take_systemctl_calls(machine), [RELOAD])
+        same(list(filter(machine.has, ENABLED)), [])
+        run("systemctl", "--root", machine.root, "enable", "quoin", "quoin-backup.timer")
         same(permissions(machine, "/etc/quoin", CONFIGURATION, "/var/lib/quoin", "/var/log/quoin"),
              ["root:quoin 2770", "root:quoin 640", "quoin:quoin 750", "quoin:quoin 750"])
         with Service(machine, UNIT) as service, Client(PORT) as client:
@@ -83,6 +87,7 @@ def test_the_package_is_installed_upgraded_removed_and_purged():
             rotate_log(machine, service)
             machine.run("dpkg", "--install", machine.add(next_package()))
             same(take_systemctl_calls(machine), [RELOAD, "try-restart quoin.service"])
+            assert all(map(machine.has, ENABLED))
             same(client("APPEND", "k", " second"), 12)
         assert "bye bye" in service.log()
         with Service(machine, UNIT), Client(PORT) as client:
@@ -90,12 +95,13 @@ def test_the_package_is_installed_upgraded_removed_and_purged():
             same(client("CONFIG", "GET", "maxclients"), [b"maxclients", b"77"])
 
         machine.run("dpkg", "--remove", "quoin")
-        same(take_systemctl_calls(machine), ["stop quoin.service", RELOAD])
+        same(take_systemctl_calls(machine),
+             ["stop quoin-backup.timer quoin-backup.service quoin.service", RELOAD, RELOAD])
         same([machine.has(path) for path in ("/usr/bin/quoin-server", UNIT, CONFIGURATION, LOG)],
              [False, False, True, True])
         assert "kept in /var/lib/quoin" in machine.run("dpkg", "--purge", "quoin")
         same(list(filter(machine.has, ("/etc/quoin", "/etc/logrotate.d/quoin", "/var/log/quoin",
-                                       "/usr/share/doc/quoin"))), [])
+                                       "/usr/share/doc/quoin", *ENABLED))), [])
         install(machine)
         with Service(machine, UNIT), Client(PORT) as client:
             same(client("GET", "k"), b"first second")

@@ -10,6 +10,8 @@ only in the namespace of the program. So nothing remains, even if the program is
 """
 
 import functools
+import glob
+import json
 import os
 import shutil
 import subprocess
@@ -22,6 +24,7 @@ from options import ROOT
 from quoin import program
 
 MEMORY = "/run"  # a tmpfs of this program; `ip netns` also has its files there
+DIST = f"{MEMORY}/dist"
 ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
 COMMAND_SECONDS = 120
 # A user namespace would not do: the packages need a second user, and an overlay of /.
@@ -53,12 +56,23 @@ def make_words(*words):
 
 
 @functools.cache
+def packed(target, pattern):
+    """The path of the file that this target of make adds to DIST."""
+    run(*make_words(target, f"DIST={DIST}"), cwd=ROOT,
+        env={"PATH": os.environ["PATH"], "DPKG_DEB_COMPRESSOR_TYPE": "none"})
+    path, = glob.glob(f"{DIST}/{pattern}")
+    return path
+
+
 def package():
     """The path of the result of `make deb`. Compression would only take time."""
-    path = f"{MEMORY}/quoin.deb"
-    run(*make_words("deb", f"DEB={path}"), cwd=ROOT,
-        env={"PATH": os.environ["PATH"], "DPKG_DEB_COMPRESSOR_TYPE": "none"})
-    return path
+    return packed("deb", "*.deb")
+
+
+def load_yaml(path):
+    """The documents of a file. python3-yaml is installed for Debian's Python."""
+    return json.loads(run("/usr/bin/python3", "-c", "import json, sys, yaml; "
+                          "print(json.dumps(list(yaml.safe_load_all(open(sys.argv[1])))))", path))
 
 
 def read(path):

@@ -5,6 +5,7 @@
 #include <link.h>
 #include <stdint.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -25,11 +26,14 @@ struct symbols {
 };
 
 /* The file stays mapped, because the process ends. The kernel has executed the file, so its headers
- * are valid. /proc/self/exe names this file even if an upgrade has replaced it. */
+ * are valid. /proc/self/exe names this file even if an upgrade has replaced it. But it names
+ * the dynamic loader if that was the command, as in the archive of `make dist`. */
 static struct symbols map_symbols(void)
 {
     struct stat status;
-    int fd = open("/proc/self/exe", O_RDONLY | O_CLOEXEC);
+    bool is_loader_command = getauxval(AT_BASE) == 0;
+    const char *path = is_loader_command ? (const char *)getauxval(AT_EXECFN) : "/proc/self/exe";
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0 || fstat(fd, &status) != 0)
         return (struct symbols){0};
     const char *file = mmap(NULL, (size_t)status.st_size, PROT_READ, MAP_PRIVATE, fd, 0);

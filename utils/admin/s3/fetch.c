@@ -60,6 +60,8 @@ void fetch_begin(struct fetch *fetch, const char *method, const char *url, long 
     (void)curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, receive_header);
     (void)curl_easy_setopt(curl, CURLOPT_HEADERDATA, fetch);
     const char *authorities = getenv("AWS_CA_BUNDLE");
+    if (authorities == NULL)
+        authorities = getenv("SSL_CERT_FILE"); /* OpenSSL reads it, but libcurl does not. */
     if (authorities != NULL)
         (void)curl_easy_setopt(curl, CURLOPT_CAINFO, authorities);
 }
