@@ -165,15 +165,16 @@ static const char *find_refusal(struct exec *exec, const struct request *request
 }
 
 /* Returns whether min-replicas-to-write forbids the request on one of the shards from `first` to
- * `last`. */
+ * `last`. As in a replica of Redis, the directive has no effect on an import. */
 static bool lacks_replicas(const struct exec *exec, const struct request *request, uint32_t first,
                            uint32_t last)
 {
     if (exec->limits.replicas_min == 0 || route_only_reports_timeout(request) ||
-        !request_has_flagged_write(request))
+        !request_has_flagged_write(request) || command_is_upstream_batch(request->command))
         return false;
     for (uint32_t id = first; id <= last; id++) {
-        if (request_includes_shard(request, id) && leader_lacks_replicas(&exec->shards[id]))
+        if (request_includes_shard(request, id) && leader_lacks_replicas(&exec->shards[id]) &&
+            !following_is_on(&exec->shards[id]))
             return true;
     }
     return false;
