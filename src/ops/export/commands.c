@@ -139,6 +139,31 @@ static void acknowledge(struct call *c, struct replica *replica)
     reply_ok(&c->reply);
 }
 
+/* REPLCONF SENT id, for quoin-admin migrate: the time and the offset of the newest point that this
+ * node has produced for an online replica with this replication id, or null. */
+static void reply_sent_point(struct call *c)
+{
+    const struct redis_replicas *all = call_context(c);
+    const struct feed_point *newest = NULL;
+    for (const struct list *at = all->list.next; at != &all->list; at = at->next) {
+        const struct replica *replica = CONTAINER_OF(at, struct replica, link);
+        char id[FEED_ID_SIZE + 1];
+        if (replica->state != REPLICA_ONLINE)
+            continue;
+        feed_format_id(replica->feed.table, replica->history, replica->anchor, id);
+        if (bytes_is_word(c->argv[2], id) &&
+            (newest == NULL || replica->feed.point.time_us > newest->time_us))
+            newest = &replica->feed.point;
+    }
+    if (newest == NULL) {
+        reply_null(&c->reply);
+        return;
+    }
+    reply_array(&c->reply, 2);
+    reply_int(&c->reply, (int64_t)newest->time_us);
+    reply_int(&c->reply, (int64_t)newest->offset);
+}
+
 static void replconf_command(struct call *c)
 {
     if (c->in_transaction)
@@ -149,6 +174,8 @@ static void replconf_command(struct call *c)
         reply_ok(&c->reply);
     else if (call_is_word(c, 1, "ack") || call_is_word(c, 1, "getack"))
         acknowledge(c, redis_replicas_find(call_context(c), c->session));
+    else if (c->argc == 3 && call_is_word(c, 1, "sent"))
+        reply_sent_point(c);
     else
         set_options(c, redis_replicas_find(call_context(c), c->session));
 }
