@@ -6,7 +6,7 @@ programs. The word after the opening ``` says what a block is:
   console     Each line with `$ ` is a command of the shell. It must succeed, and print the lines
               below it, in which `...` stands for any text. A command that ends with `&`, or whose
               comment says "keeps running", is a server. A command whose comment says "after a
-              moment" is repeated until it prints its lines.
+              moment" is repeated until it prints its lines. `export` lasts for the document.
   conf        A server starts with this file, and CONFIG GET returns its values.
   python, js  It is saved as example.py or example.js. A later command must run this file.
   others      A test of this folder fetches it with readme.example("some of its words"), or its
@@ -136,6 +136,8 @@ def is_printed(output, printed):
 def run_command(terminal, line, printed):
     command, _, comment = line.partition("  # ")
     command = command.strip()
+    if command.startswith("export "):
+        terminal.environment |= dict(word.split("=", 1) for word in command.split()[1:])
     if command.endswith("&") or "keeps running" in comment:
         code, output, errors = 0, terminal.start_server(command.removesuffix("&")), ""
     else:

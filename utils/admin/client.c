@@ -7,7 +7,6 @@
 #include "base/resp/resp_reader.h"
 #include "base/util/mem.h"
 #include "base/util/number.h"
-#include "url.h"
 #include "wire.h"
 
 enum {
@@ -26,6 +25,10 @@ const struct tool_option client_options[] = {
     {"--pass", "PASSWORD", "the same as -a", false},
     {"--user", "USER", "the user", false},
     {"--tls", NULL, "use TLS, like rediss://", false},
+    {0},
+};
+
+const struct tool_option client_link_options[] = {
     {"--timeout", "SECONDS", "give up after so long without a response; default: 30", false},
     {"--cacert", "FILE", "the authority of the server's certificate; default: the system's", false},
     {"--cacertdir", "DIR", "a directory of such authorities", false},
@@ -39,6 +42,7 @@ const struct tool_option client_options[] = {
 struct client {
     struct url url;
     struct wire wire;
+    const char *password_variable; /* of client_new_for_url; NULL otherwise */
     char address[MEMBERS_HOST_MAX + 16];
     struct buf input; /* begins with the last reply, to which `reply` points */
     size_t reply_size;
@@ -125,40 +129,54 @@ const struct client_reply *client_field(const struct client_reply *map, const ch
 
 /* ---- commands ---- */
 
-static bool send_command(struct client *client, const struct bytes *words, size_t count,
-                         struct buf *error)
+void client_append_command(struct buf *out, const struct bytes *words, size_t count)
 {
-    struct buf request = {0};
-    buf_printf(&request, "*%zu\r\n", count);
+    buf_printf(out, "*%zu\r\n", count);
     for (size_t i = 0; i < count; i++) {
-        buf_printf(&request, "$%zu\r\n", words[i].size);
-        buf_append(&request, words[i]);
-        buf_append_string(&request, "\r\n");
+        buf_printf(out, "$%zu\r\n", words[i].size);
+        buf_append(out, words[i]);
+        buf_append_string(out, "\r\n");
     }
-    bool is_sent = wire_send(&client->wire, buf_bytes(&request), error);
-    buf_free(&request);
-    return is_sent;
 }
 
-enum client_err client_call(struct client *client, const struct bytes *words, size_t count,
-                            const struct client_reply **reply, struct buf *error)
+static void append_login_advice(const struct client *client, struct buf *error)
+{
+    bool is_missing = bytes_start_with(client->reply.text, BYTES_LITERAL("NOAUTH "));
+    bool is_wrong = bytes_start_with(client->reply.text, BYTES_LITERAL("WRONGPASS "));
+    if (client->password_variable != NULL && (is_missing || is_wrong))
+        buf_printf(error, " Put the password into %s, or into the URL", client->password_variable);
+    else if (is_missing)
+        buf_append_string(error, " Put the password into REDISCLI_AUTH, or give -a");
+}
+
+enum client_err client_exchange(struct client *client, struct bytes commands,
+                                const struct client_reply **reply, struct buf *error)
 {
     size_t error_size = error->size;
     buf_printf(error, "%s: ", client->address);
     free_value(&client->reply);
     *reply = &client->reply;
-    if (!send_command(client, words, count, error) || !receive_reply(client, error)) {
+    if (!wire_send(&client->wire, commands, error) || !receive_reply(client, error)) {
         wire_close(&client->wire);
         return CLIENT_BROKEN;
     }
     if (client->reply.type == CLIENT_ERROR) {
         buf_append(error, client->reply.text);
-        if (bytes_start_with(client->reply.text, BYTES_LITERAL("NOAUTH ")))
-            buf_append_string(error, " Put the password into REDISCLI_AUTH, or give -a");
+        append_login_advice(client, error);
         return CLIENT_REFUSED;
     }
     error->size = error_size;
     return CLIENT_OK;
+}
+
+enum client_err client_call(struct client *client, const struct bytes *words, size_t count,
+                            const struct client_reply **reply, struct buf *error)
+{
+    struct buf command = {0};
+    client_append_command(&command, words, count);
+    enum client_err err = client_exchange(client, buf_bytes(&command), reply, error);
+    buf_free(&command);
+    return err;
 }
 
 enum client_err client_call_text(struct client *client, const struct client_reply **reply,
@@ -211,31 +229,51 @@ static bool replace_parts_of_url(struct url *url, const struct tool *tool, struc
     return true;
 }
 
-static bool read_options(struct client *client, const struct tool *tool, struct buf *error)
+static bool read_url(struct client *client, const char *option, const char *text, struct buf *error)
 {
-    const char *url = tool_option(tool, "-u"), *timeout = tool_option(tool, "--timeout");
-    const char *password = getenv("REDISCLI_AUTH");
+    if (url_parse(text, &client->url))
+        return true;
+    /* The text is not repeated, because it may contain a password. */
+    buf_printf(error, "%s must have the form redis[s]://[[USER:]PASSWORD@]HOST[:PORT]", option);
+    return false;
+}
+
+static void read_password(struct client *client, const char *variable)
+{
+    const char *password = variable != NULL ? getenv(variable) : NULL;
+    if (client->url.password.size == 0 && password != NULL)
+        buf_append_string(&client->url.password, password);
+}
+
+static bool read_link_options(struct client *client, const struct tool *tool, struct buf *error)
+{
+    const char *timeout = tool_option(tool, "--timeout");
     uint64_t seconds = CLIENT_TIMEOUT_S;
-    if (!url_parse(url != NULL ? url : "redis://127.0.0.1", &client->url)) {
-        /* The text is not repeated, because it may contain a password. */
-        buf_append_string(error, "-u must have the form redis[s]://[[USER:]PASSWORD@]HOST[:PORT]");
-        return false;
-    }
-    if (!replace_parts_of_url(&client->url, tool, error))
-        return false;
     if (timeout != NULL && (!number_parse_u64(bytes_of_string(timeout), &seconds) || seconds == 0 ||
                             seconds > CLIENT_TIMEOUT_MAX_S)) {
         buf_printf(error, "--timeout must be a number from 1 to %d", CLIENT_TIMEOUT_MAX_S);
         return false;
     }
     client->wire.timeout_ms = (uint32_t)seconds * 1000;
-    if (client->url.password.size == 0 && password != NULL)
-        buf_append_string(&client->url.password, password);
-    if (client->url.has_tls)
-        return wire_use_tls(&client->wire, tool, error);
+    read_password(client, client->password_variable);
+    read_password(client, "REDISCLI_AUTH");
+    return !client->url.has_tls || wire_use_tls(&client->wire, tool, error);
+}
+
+bool client_has_certificate_options(const struct tool *tool)
+{
+    return tool_option(tool, "--cacert") != NULL || tool_option(tool, "--cert") != NULL ||
+           tool_option(tool, "--cacertdir") != NULL;
+}
+
+static bool read_options(struct client *client, const struct tool *tool, struct buf *error)
+{
+    const char *url = tool_option(tool, "-u");
+    if (!read_url(client, "-u", url != NULL ? url : "redis://127.0.0.1", error) ||
+        !replace_parts_of_url(&client->url, tool, error) || !read_link_options(client, tool, error))
+        return false;
     /* The user expects TLS, so the password must not be sent in plain text. */
-    if (tool_option(tool, "--cacert") == NULL && tool_option(tool, "--cert") == NULL &&
-        tool_option(tool, "--cacertdir") == NULL)
+    if (client->url.has_tls || !client_has_certificate_options(tool))
         return true;
     buf_append_string(error,
                       "certificates are used only with --tls, or if -u begins with rediss://");
@@ -250,6 +288,24 @@ struct client *client_new(const struct tool *tool, struct buf *error)
         return client;
     client_free(client);
     return NULL;
+}
+
+struct client *client_new_for_url(const struct tool *tool, struct client_origin origin,
+                                  struct buf *error)
+{
+    struct client *client = mem_zero(sizeof(*client));
+    client->wire.fd = -1;
+    client->password_variable = origin.password_variable;
+    if (read_url(client, origin.option, origin.url, error) &&
+        read_link_options(client, tool, error))
+        return client;
+    client_free(client);
+    return NULL;
+}
+
+const struct url *client_url(const struct client *client)
+{
+    return &client->url;
 }
 
 void client_free(struct client *client)

@@ -7,8 +7,10 @@
 #pragma once
 
 #include "tool.h"
+#include "url.h"
 
-extern const struct tool_option client_options[];
+extern const struct tool_option client_options[];      /* the address and the login */
+extern const struct tool_option client_link_options[]; /* the timeout and the certificates */
 
 enum { CLIENT_TIMEOUT_S = 30, CLIENT_TIMEOUT_MAX_S = 86400 }; /* of --timeout */
 
@@ -35,6 +37,20 @@ struct client_reply {
 MUST_USE struct client *client_new(const struct tool *tool, struct buf *error);
 void client_free(struct client *client); /* NULL is legal */
 
+struct client_origin {
+    const char *option; /* for errors */
+    const char *url;
+    const char *password_variable; /* is read before REDISCLI_AUTH; borrowed until client_free */
+};
+
+/* Like client_new, for a subcommand that has URLs in options of its own. A URL without TLS is
+ * accepted even if certificates are given, because they may be meant for another URL. */
+MUST_USE struct client *client_new_for_url(const struct tool *tool, struct client_origin origin,
+                                           struct buf *error);
+bool client_has_certificate_options(const struct tool *tool);
+
+const struct url *client_url(const struct client *client); /* with the password of a variable */
+
 /* Closes the present connection, connects, and logs in. address is "host:port", for example from
  * RAFT MEMBERS; NULL means the address of -u. On failure, appends one line to `error`. After
  * CLIENT_REFUSED, the login has failed, and there is no connection. */
@@ -56,6 +72,14 @@ MUST_USE enum client_err client_call(struct client *client, const struct bytes *
 MUST_USE enum client_err client_call_text(struct client *client, const struct client_reply **reply,
                                           struct buf *error, const char *format, ...)
     PRINTF_LIKE(4, 5);
+
+/* For pipelines: client_exchange sends any number of encoded commands, also none, and receives one
+ * reply like client_call. A server may stop reading until its replies are read, so several commands
+ * must together have at most CLIENT_PIPELINE_SIZE_MAX bytes, which the kernel buffers. */
+enum { CLIENT_PIPELINE_SIZE_MAX = 16 << 10 };
+void client_append_command(struct buf *out, const struct bytes *words, size_t count);
+MUST_USE enum client_err client_exchange(struct client *client, struct bytes commands,
+                                         const struct client_reply **reply, struct buf *error);
 
 /* Returns the value of a name in an array of names and values, which is a map in RESP 2. Returns a
  * reply of the type CLIENT_NULL if there is no such name. */

@@ -8,12 +8,13 @@
 #include "check.h"
 #include "inspect/inspect.h"
 #include "kubernetes/commands.h"
+#include "migrate/migrate.h"
 #include "recover.h"
 #include "status.h"
 
 static const struct tool_command *const commands[] = {
-    &status_command,  &check_command,   &backup_command,   &verify_command,      &restore_command,
-    &recover_command, &inspect_command, &replicas_command, &first_start_command,
+    &status_command,  &check_command,   &backup_command,  &verify_command,   &restore_command,
+    &recover_command, &inspect_command, &migrate_command, &replicas_command, &first_start_command,
 };
 
 static void print_help(FILE *to)

@@ -10,7 +10,7 @@
 #include "json.h"
 #include "base/os/clock.h"
 
-enum { LINE_SIZE = 2048, PROGRESS_US = 1000000, OPTION_LISTS = 3 };
+enum { LINE_SIZE = 2048, PROGRESS_US = 1000000, OPTION_LISTS = 4 };
 
 static const struct tool_option common_options[] = {
     {"--json", NULL, "print the result as JSON", false},
@@ -27,6 +27,8 @@ static const struct tool_option *option_list(const struct tool_command *command,
         return command->options != NULL ? command->options : none;
     if (list == 1)
         return command->connects ? client_options : none;
+    if (list == 2)
+        return command->connects || command->has_urls ? client_link_options : none;
     return common_options;
 }
 

@@ -38,6 +38,7 @@ struct tool_command {
     /* May be NULL. Each subcommand also has --json, --quiet and --help. */
     const struct tool_option *options;
     bool connects; /* the subcommand also has -u and the other options of client.h */
+    bool has_urls; /* its own options name the servers, so it has only client_link_options */
     enum tool_exit (*run)(struct tool *tool);
 };
 
