@@ -11,8 +11,7 @@ secret: ""
 
 # The members follow this number. 0 stops all pods, and removes no member.
 replicas: 3
-# So many pods found the cluster together. Neither this number nor that of the shards can change later.
-founders: 3
+# The number of shards cannot change later.
 shards: 1
 
 # Directives of conf/quoin.conf. A list gives one line for each element.

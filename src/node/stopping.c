@@ -167,8 +167,15 @@ static bool settle(struct stopping *stopping)
 /* If many nodes stopped before their removal, the remaining ones would have no majority. */
 static bool awaits_removal(const struct stopping *stopping)
 {
-    return !stopping->is_hurried && stopping->now_us < stopping->signalled_us + REMOVAL_MAX_US &&
-           membership_awaits_own_removal(stopping->options.membership);
+    if (stopping->is_hurried || !membership_awaits_own_removal(stopping->options.membership))
+        return false;
+    if (stopping->now_us < stopping->signalled_us + REMOVAL_MAX_US)
+        return true;
+    log_write(stopping->options.log, LOG_LEVEL_WARNING,
+              "Shutdown: this node was not removed within %d s, and stops as a voter. If the "
+              "others now lack a majority, start it again",
+              REMOVAL_MAX_US / 1000000);
+    return false;
 }
 
 bool stopping_continue(struct stopping *stopping, struct shutdown_request request, uint64_t now_us)
@@ -206,6 +213,7 @@ void stopping_handle_signal(struct stopping *stopping)
 {
     stopping->is_hurried |= stopping->phase != STOPPING_NOT_YET || stopping->signalled_us != 0;
     stopping->signalled_us = stopping->now_us | 1;
+    membership_stop_applying(stopping->options.membership);
     log_write(stopping->options.log, LOG_LEVEL_WARNING,
               stopping->is_hurried ? "Received another signal to stop: skipping the final flush"
                                    : "Received a signal to stop: shutting down");

@@ -30,7 +30,7 @@ struct stopping_options { /* all pointers are borrowed */
     struct server *server;
     const struct sentinel *sentinel; /* may be NULL */
     const struct health *health;
-    const struct membership *membership;
+    struct membership *membership;
     uint64_t node_id;
     bool has_links;
 };

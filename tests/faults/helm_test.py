@@ -13,12 +13,13 @@ import yaml
 
 import readme
 from admin import ADMIN
+from image import image_root
 from kubelet import Kubelet
 from kubernetes_api import (BRIDGE, FILES, PROGRAMS, VARIABLES, api, start, start_control_plane,
                             wait_until_it_answers)
-from machine import ISOLATED, Machine, prepare_namespaces, read, run, write
+from machine import ISOLATED, prepare_namespaces, read, run, write
 from options import ROOT
-from quoin import ENDED_LOGS, program, same, wait_for
+from quoin import ENDED_LOGS, same, wait_for
 from resp import Client
 
 MINIO = f"{ROOT}/build/conda/minio/bin/minio"
@@ -43,10 +44,7 @@ def folder():
 @pytest.fixture(scope="module")
 def machines():
     start_control_plane()
-    machine = Machine()
-    machine.add(program("quoin"), "/usr/bin/quoin-server")
-    machine.add(ADMIN, "/usr/bin/quoin-admin")
-    kubelet = Kubelet(api, machine.root)
+    kubelet = Kubelet(api, image_root())
     for number in range(9):
         kubelet.add_machine(f"{'abc'[number % 3]}{number}", "abc"[number % 3])
     shell("kubectl label namespace default pod-security.kubernetes.io/enforce=restricted")
@@ -147,7 +145,7 @@ def test_with_tls_a_backup_starts_a_new_cluster_but_does_not_replace_a_lost_volu
             kubectl create secret generic tls --from-file=tls.key,tls.crt,ca.crt=tls.crt
             kubectl create secret generic users --from-file=a.conf
             kubectl create secret generic aws --from-env-file=aws
-            helm install quoin-a {values},replicas=1,founders=1 \
+            helm install quoin-a {values},replicas=1 \
                 --set backup.to=s3://bucket/a,backup.user=saver,backup.secret=aws""")
         tls = ssl.create_default_context(cafile=f"{FILES}/tls.crt")
         tls.check_hostname = False
@@ -181,7 +179,7 @@ def render(values):
 
 def test_each_mistake_in_the_values_is_refused_by_name():
     for values, words in {"replica=5": "'replica'", "replicas=10": "replicas",
-                          "replicas=1": "set founders", "secret=": "set secret",
+                          "shards=0": "shards", "secret=": "set secret",
                           "config.port=1": "remove config.port", "config.node=1": "config.node",
                           "config.requirepass=a": "into the Secret", "backup.to=/here": "backup",
                           "backup.to=s3://b": "needs backup.secret",

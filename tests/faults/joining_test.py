@@ -86,6 +86,16 @@ def test_a_majority_with_the_leader_leaves_before_it_stops_and_returns_later(mem
         same(cluster.on_leader("MGET", *"abcd"), [b"5", b"6", b"7", b"4"])
 
 
+def test_a_node_that_has_left_and_ended_does_not_vote_again_when_the_limit_rises(tmp_path):
+    limit = tmp_path / "limit"
+    with Cluster(3, node_max_file=limit) as cluster:
+        limit.write_text("1\n")
+        cluster.stop(3, 2)
+        limit.write_text("3\n")
+        wait_for_voters(cluster, 1)
+        same(cluster.on_leader("SET", "k", "v"), b"OK")
+
+
 def test_a_file_with_zero_or_without_a_whole_number_removes_nobody(tmp_path):
     limit = tmp_path / "limit"
     limit.write_text("0\n")

@@ -1,4 +1,4 @@
-{{/* Nothing here may depend on `replicas`, because a change restarts all pods. */}}
+{{/* From 3 on, nothing here may depend on `replicas`, because a change restarts all pods. */}}
 {{- define "quoin.ownDirectives" -}}
 {{- $address := printf "%s:6379" (include "quoin.host" .) -}}
 bind * -::*
@@ -6,7 +6,7 @@ dir /var/lib/quoin
 http-port 6390
 cluster-port 16379
 shards {{ int .Values.shards }}
-cluster {{ include "quoin.list" (list (print "*=" $address) .Values.founders) }}
+cluster {{ include "quoin.list" (list (print "*=" $address) (include "quoin.founders" .)) }}
 join {{ include "quoin.list" (list $address 9) }}
 node-max-file /run/quoin/replicas
 sentinel-port {{ ternary 26379 0 .Values.sentinel.enabled }}

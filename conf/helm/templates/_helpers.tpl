@@ -29,6 +29,11 @@ labels: {{- include "quoin.labels" . | nindent 2 }}
 {{- end }}
 {{- end }}
 
+{{/* A cluster is founded only if all of these pods lack one. */}}
+{{- define "quoin.founders" -}}
+{{ min 3 (.Values.replicas | default 3) }}
+{{- end }}
+
 {{- define "quoin.scheme" -}}
 http{{ if .Values.tls.secret }}s{{ end }}
 {{- end }}

@@ -11,6 +11,7 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 3
+      activeDeadlineSeconds: 86400  # Otherwise a pod that cannot start prevents all later backups.
       template:
         metadata:
           labels: {{- include "quoin.labels" . | nindent 12 }}

@@ -1,16 +1,14 @@
-{{- if and .Release.IsInstall (lt (int .Values.replicas) (int .Values.founders)) }}
-{{- fail "the pods would wait for ever: set founders to at most replicas" }}
+{{- $name := include "quoin.name" . }}
+{{- if not (regexMatch "^[a-z][a-z0-9-]{0,51}$" $name) }}
+{{- fail (print $name " must begin with a letter, and have no dot and at most 52 characters") }}
 {{- end }}
-{{- $old := lookup "v1" "ConfigMap" .Release.Namespace (include "quoin.name" .) }}
+{{- $old := lookup "v1" "ConfigMap" .Release.Namespace $name }}
+{{- if and $old (ne (int $old.data.shards) (int .Values.shards)) }}
+{{- fail (print "shards cannot change after the installation: set it to " $old.data.shards) }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata: {{- include "quoin.metadata" . | nindent 2 }}
 data:
-  {{- range list "founders" "shards" }}
-  {{- $value := get $.Values . | int | toString }}
-  {{- if and $old (ne (get $old.data .) $value) }}
-  {{- fail (print . " cannot change after the installation: set it to " (get $old.data .)) }}
-  {{- end }}
-  {{ . }}: {{ quote $value }}
-  {{- end }}
+  shards: {{ quote .Values.shards }}
   quoin.conf: | {{- include "quoin.directives" . | nindent 4 }}

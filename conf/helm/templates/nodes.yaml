@@ -7,6 +7,7 @@ kind: PodDisruptionBudget
 metadata: {{- include "quoin.metadata" . | nindent 2 }}
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {{- include "quoin.nodeLabels" . | nindent 6 }}
 ---
@@ -53,7 +54,7 @@ spec:
             {{- with get $.Values.config "key-group" }}
             --key-group, {{ join " " . | quote }},
             {{- end }}
-            --node, $(NODE), --founders, "{{ $.Values.founders }}",
+            --node, $(NODE), --founders, "{{ include "quoin.founders" $ }}",
             --shards, "{{ $.Values.shards }}",
             --ready, "{{ $scheme }}://{{ include "quoin.host" $ }}:6390/ready"]
           env:

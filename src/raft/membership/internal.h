@@ -48,7 +48,8 @@ struct membership {
     struct upkeep *upkeep; /* one for each shard */
     bool is_growing;       /* listed nodes may still lack a place in shard 0 (rejoin.c) */
     bool has_joined;       /* this process has been a member with a leader (scaling.c) */
-    uint64_t node_max;     /* from options.node_max_file; 0: no limit */
+    bool is_stopping;
+    uint64_t node_max; /* from options.node_max_file; 0: no limit */
 
     uint64_t now_us;
     uint64_t stepped_us;    /* when changes were last proposed; 0: the next step proposes them */
@@ -64,6 +65,8 @@ struct membership {
 
 /* ---- requests.c ---- */
 
+/* Records that a member of shard 0 should be removed, unless this is recorded already. */
+void membership_keep_remove_request(struct membership *membership, uint64_t node);
 void membership_drop_add_request(struct membership *membership, size_t position);
 void membership_drop_remove_request(struct membership *membership, size_t position);
 

@@ -59,6 +59,9 @@ void membership_set_own_tls_port(struct membership *membership, uint16_t port);
 /* Sets whether this node transfers shards to nodes that lead fewer of them. At first it does. */
 void membership_set_balancing(struct membership *membership, bool is_on);
 
+/* For a node that stops: it no longer asks for a place in the cluster. */
+void membership_stop_applying(struct membership *membership);
+
 /* ---- in each turn ---- */
 
 /* Connects to new members and disconnects from removed ones. Does nothing if options.peers is

@@ -48,6 +48,9 @@ bool membership_propose_change(struct membership *membership, uint32_t id,
     bool loses_voter = kind == RAFT_DEMOTE || (kind == RAFT_REMOVE && member->is_voter);
     if (loses_voter && !membership_has_quorum_without(membership, id, member->node))
         return false;
+    /* A learner that has just ended still looks caught up, and the new quorum may need it. */
+    if (kind == RAFT_PROMOTE && !membership_can_reach(membership, membership->now_us, member->node))
+        return false;
     struct raft_change change = {.kind = kind, .node = member->node};
     struct member self = addresses_own_record(membership);
     if (shard_change_members(shard, membership->now_us, change, member, &self) != RAFT_OK)

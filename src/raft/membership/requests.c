@@ -135,6 +135,16 @@ bool membership_add_node(struct membership *membership, uint64_t boot_us,
 
 /* ---- RAFT REMOVE ---- */
 
+void membership_keep_remove_request(struct membership *membership, uint64_t node)
+{
+    for (size_t i = 0; i < membership->leaving_count; i++) {
+        if (membership->leaving[i].node == node)
+            return;
+    }
+    ASSERT(membership->leaving_count < MEMBERS_MAX); /* every element is a different member */
+    membership->leaving[membership->leaving_count++] = (struct leaving){node, membership->now_us};
+}
+
 bool membership_remove_node(struct membership *membership, uint64_t boot_us, uint64_t node,
                             struct buf *error)
 {
@@ -160,10 +170,7 @@ bool membership_remove_node(struct membership *membership, uint64_t boot_us, uin
                    (ull)node);
         return false;
     }
-    if (!membership_is_leaving(membership, node)) {
-        ASSERT(membership->leaving_count < MEMBERS_MAX); /* every element is a different member */
-        membership->leaving[membership->leaving_count++] = (struct leaving){node, boot_us};
-    }
+    membership_keep_remove_request(membership, node);
     membership_propose_soon(membership);
     return true;
 }

@@ -46,7 +46,12 @@ void scaling_update_own_state(struct membership *membership)
     bool is_wanted = membership->node_max == 0
                          ? !membership->has_joined
                          : !membership_exceeds_node_max(membership, membership->self.node);
-    peers_set_applying(options->peers, options->has_seeds && is_wanted);
+    peers_set_applying(options->peers, options->has_seeds && is_wanted && !membership->is_stopping);
+}
+
+void membership_stop_applying(struct membership *membership)
+{
+    membership->is_stopping = true;
 }
 
 /* The file is read again, because the signal to stop may follow its change at once. */

@@ -92,8 +92,11 @@ static void remove_leaving_node(struct membership *membership)
         struct member member = members->at[i]; /* copied, because a change replaces the list */
         if (!membership_is_leaving(membership, member.node))
             continue;
-        if (member.is_voter && membership_propose_change(membership, 0, RAFT_DEMOTE, &member))
+        if (member.is_voter && membership_propose_change(membership, 0, RAFT_DEMOTE, &member)) {
+            /* The node may stop from now on, even if the node-max-file changes again. */
+            membership_keep_remove_request(membership, member.node);
             return;
+        }
         if (!member.is_voter && !membership_may_vote_in_other_shard(membership, member.node) &&
             membership_propose_change(membership, 0, RAFT_REMOVE, &member))
             return;
@@ -160,8 +163,9 @@ static void remove_surplus_member(struct membership *membership, uint32_t id)
     if (upkeep->surplus_since_us == 0)
         upkeep->surplus_since_us = membership->now_us;
     ASSERT(membership->now_us >= upkeep->surplus_since_us);
-    if (membership->now_us - upkeep->surplus_since_us > SURPLUS_US &&
-        remove_or_demote(membership, id, &change))
+    bool is_certain = membership_exceeds_node_max(membership, change.member.node) ||
+                      membership->now_us - upkeep->surplus_since_us > SURPLUS_US;
+    if (is_certain && remove_or_demote(membership, id, &change))
         upkeep->surplus_since_us = 0;
 }
 
