@@ -7,6 +7,7 @@ import collections
 import contextlib
 import http.server
 import itertools
+import json
 import os
 import threading
 
@@ -14,19 +15,20 @@ import pytest
 
 from admin import admin, url
 from browser import SECONDS, Browser
+from certificates import Certificates
 from following import FakeMaster, full_sync, string_item
 from observing import observe
 from quoin import builds_cluster, same, shared, wait_for
 from resp import Error
-from web import WebCluster, WebServer
+from web import WebCluster, WebServer, post, wait_until_ready
 
 pytestmark = pytest.mark.modes(shards="soak")
 
-VIEWS = ["overview", "nodes", "charts", "events", "hot", "slow", "clients", "keys", "console",
+VIEWS = ["overview", "nodes", "charts", "events", "hot", "commands", "clients", "keys", "console",
          "queues"]
 HOSTILE = "<img/src=x/onerror=window.harmed=1><b>&amp;\"'"
 SHARDS = 4
-VIEWER_RULES = ["+observe", "+slowlog|get", "+client|list"]  # as in conf/guide/web.md
+VIEWER_RULES = ["+observe", "+info", "+slowlog|get", "+client|list"]  # as in conf/guide/web.md
 
 # Records the requests and the pending timers of the page, and shortens its pauses.
 SPY = """
@@ -132,7 +134,61 @@ def all_found_keys(tab):
     return sorted(tab.texts(".keys .data"))
 
 
+def rows(tab, title):
+    return tab.run("all(given[0]).map((row) => [...row.cells].map((cell) => cell.textContent))",
+                   f"{panel(title)} tbody tr")
+
+
+def begin_edit(tab, button, *texts):
+    """Opens a dialog by the first button with this text, and fills its fields."""
+    tab.click(".detail .edits button" if " " in button else ".detail .actions button", button)
+    tab.wait("Boolean(find('.editor .primary'))")
+    for text, field in zip(texts, tab.run("all('.editor .field > *')")):
+        tab.run("given[0].focus(); given[0].select()", field)
+        tab.type(text)
+
+
+def save(tab, *refusal):
+    tab.click(".editor .primary")
+    if refusal:
+        tab.wait_for_text(".editor .message", *refusal)
+    else:
+        tab.wait("!document.querySelector('.editor, [inert]')")
+
+
+def edit(tab, button, *texts):
+    begin_edit(tab, button, *texts)
+    save(tab)
+
+
 # --- The cluster ---
+
+def test_commands_are_added_over_the_nodes_and_sorted_by_time():
+    builds_cluster()
+
+    def call(number, count):
+        post(cluster().http_port(number), b"GETBIT a 0\r\nGETBIT b x\r\n" * count)
+
+    def expect(*calls_and_failures):
+        wait_for(lambda: [(row[3], row[6]) for row in rows(tab, "Commands by time")
+                          if row[0] == "GETBIT"] == list(calls_and_failures), SECONDS, "the row")
+
+    for number in (1, 2, 3):
+        call(number, number)
+    with cluster_tab("commands") as tab:
+        expect(("12", "6"))
+        shares = [float(row[2].split()[0]) for row in rows(tab, "Commands by time")]
+        assert shares == sorted(shares, reverse=True) and 98 < sum(shares) < 102, shares
+        tab.choose("Show", "3")
+        expect(("6", "3"))
+        tab.choose("Period", "now")
+        expect()
+        call(3, 2)
+        expect(("4", "2"))
+        post(cluster().http_port(3), b"CONFIG RESETSTAT")
+        call(3, 1)
+        expect(("2", "1"))
+
 
 def test_a_follower_shows_queues_and_their_messages_as_text_without_receiving_them():
     builds_cluster()
@@ -190,7 +246,7 @@ def test_clients_and_slow_commands_of_all_nodes_are_listed():
         cells = [text for node in "321" for text in (node, f"worker-{node}{HOSTILE}")]
         wait_for(lambda: tab.texts("tbody :is(td:first-child, .wide)") == cells, SECONDS,
                  "the sorted clients")
-        go(tab, "slow")
+        go(tab, "commands")
         execute(clients[2], ("ECHO", HOSTILE.encode() + b"\xff"))
         tab.wait_for_text("tbody tr", 'ECHO "<img/src=x', "\\xff", "worker-3")
         assert tab.run("!window.harmed && !document.querySelector('main img, main b')")
@@ -205,6 +261,10 @@ def test_the_key_browser_and_the_console_reach_all_shards():
         for name in names[-6:]:
             open_key(tab, name)
             same(tab.texts(".value"), [f"value of {name}"])
+        edit(tab, "Change TTL", "7 d")
+        tab.wait_for_text(".keys a[aria-current]", " d ")
+        tab.choose("View", ":")
+        tab.wait_for_text(".tree", "All 250 keys")
         go(tab, "console")
         same(enter(tab, "KEYS spread:*").count("spread:"), len(names))
         for name in names[:6]:
@@ -228,7 +288,7 @@ def test_hot_keys_big_keys_and_the_heat_map_show_the_load():
         wait_for(shows_the_load, SECONDS, "the hot key and its slots")
         tab.wait_for_text(f"{panel('Big keys')} tbody tr:first-child", "biggest", "list", "3,000")
         tab.wait_for_text(panel("Conflicts"), "No request over several shards has had a conflict")
-        tab.click(".area")
+        tab.run("find('.area').focus()")
         tab.press("ArrowUp")
         tab.wait_for_text(".readout", "Slots ", "accesses/s")
         tab.click(f"{panel('Hot keys')} a", hot)
@@ -277,7 +337,7 @@ def test_charts_show_the_cluster_and_each_node():
     with cluster_tab("charts") as tab:
         tab.wait_for_text(memory, "Used", "MiB")
         tab.wait("all('.plot:has(canvas) .dygraph-axis-label-y', 'MiB').length > 0")
-        tab.wait("all('.plot:has(canvas)').length === 14")
+        tab.wait("all('.plot:has(canvas)').length === 17")
 
         def shows_commits():
             cluster().execute(("INCR", "committed"))
@@ -289,7 +349,7 @@ def test_charts_show_the_cluster_and_each_node():
         tab.wait_for_text(memory, "Node 1", "Node 2", "Node 3", "MiB")
         tab.choose("Show", "3")
         tab.wait_for_text(memory, "Used", "MiB")
-        tab.click(".chart")
+        tab.run("find('.chart').focus()")
 
         def moves_back():
             tab.press("ArrowRight")
@@ -297,6 +357,17 @@ def test_charts_show_the_cluster_and_each_node():
             tab.press("ArrowLeft")
             return tab.texts(f"{panel('Memory')} time") < newest
         wait_for(moves_back, SECONDS, "an earlier sample in all charts")
+
+
+def test_each_node_shows_its_processor_disk_and_network():
+    builds_cluster()
+    with cluster_tab("nodes") as tab:
+        def has_figures():
+            table = rows(tab, "Resources")
+            return [row[0] for row in table] == list("123") and all(
+                "–" not in row and "0 B/s" not in row[-2:] for row in table) and \
+                table[1][1] != "0 %"
+        wait_for(has_figures, SECONDS, "the figures of all nodes")
 
 
 def test_only_the_visible_view_polls_and_a_hidden_or_paused_page_does_not():
@@ -314,10 +385,9 @@ def test_only_the_visible_view_polls_and_a_hidden_or_paused_page_does_not():
         assert tab.run("spy.timers.size") == 0
         tab.press("p")
         wait_for_rounds(tab, 2)
-        with browser().tab(cluster().url(2) + "/icon.svg") as other:
-            other.is_checked = False
-            tab.wait(f"document.hidden && {is_idle}")
-        tab.call("Page.bringToFront")
+        tab.driver.minimize_window()
+        tab.wait(f"document.hidden && {is_idle}")
+        tab.driver.maximize_window()
         wait_for_rounds(tab, 1)
 
 
@@ -440,6 +510,8 @@ def test_lost_nodes_a_lost_majority_and_a_lost_connection_are_explained():
         tab.wait_for_text(".verdict", "needs attention", "2 of 3 nodes up")
         tab.wait_for_text(".findings li", "ode 3", "conf/guide/")
         tab.wait_for_text(f"{panel('Nodes')} tr", nodes.address(3), "Not reachable")
+        go(tab, "nodes")
+        wait_for(lambda: rows(tab, "Resources")[2] == ["3"] + ["–"] * 9, SECONDS, "no old figures")
         go(tab, "clients")
         tab.wait_for_text(".gaps", "Node 3 is not reachable")
         nodes[1].kill()
@@ -517,7 +589,7 @@ def test_values_of_all_types_are_shown_a_page_at_a_time():
                 assert len(pages) > 1 or key in ("set", "hash"), "a small value is scanned at once"
             tab.wait_for_text("[aria-label=Groups] tr", "mailers", "6-1", "243", "ann 7 pending")
             open_key(tab, "hash")
-            assert ["w000W0006 d 23 h"] in all_pages(tab, ".page tbody tr:first-child")
+            assert ["w000W0006 d 23 hEditDelete"] in all_pages(tab, ".page tbody tr:first-child")
             tab.choose("Type", "string")
             same(all_found_keys(tab), ["binary", "text"])
             tab.choose("Database", "5")
@@ -540,11 +612,229 @@ def test_names_and_values_that_are_html_or_binary_are_only_text():
             same(all_found_keys(tab), sorted(shown.values()))
             for text in shown.values():
                 open_key(tab, text)
-                same(tab.texts(".page td"), [text, HOSTILE])
+                same(tab.texts(".page td:not(.actions)"), [text, HOSTILE])
             same(search(tab, "\\x00\\xff\\x2a*"), ["\\x00\\xff*\\r\\n"])
             go(tab, "console")
             assert "<img/src=x" in enter(tab, "<img/src=x/onerror=window.harmed=1>")
             assert tab.run("!window.harmed && !document.querySelector('main img, main b')")
+
+
+@pytest.mark.modes(follower="soak", shards="soak")
+def test_the_tree_adds_up_prefixes_and_says_what_it_has_not_read():
+    odd = [b"\xff*:a:1", b"\xff*:a:2", b"\xff*:b"]
+    with WebServer() as server, server.client() as r:
+        execute(r, *[("SET", key, 1) for key in odd],
+                *[("SET", f"{{long}}:{number:060000}", 1) for number in range(20)],
+                ("MSET", *[part for number in range(10500) for part in (f"{{u}}:{number}", 1)]))
+        with open_tab(server.url, "keys") as tab:
+            tab.choose("View", ":")
+            tab.wait_for_text(".tree", "of 10,523 keys", "Incomplete", "Read all")
+            assert all(row[1][0] == row[2][0] == "≥" for row in rows(tab, "Prefixes"))
+            tab.run("const real = fetch; window.fetch = (url, options) => "
+                    "new TextDecoder().decode(options.body).includes('USAGE') ? "
+                    "(window.fetch = real, Promise.reject()) : real(url, options); 0")
+            tab.click(".tree button", "Read all")
+            tab.wait_for_text(".tree", "does not answer")
+            tab.click(".tree button", "Read all")
+            tab.wait_for_text(".tree", "All 10,523 keys")
+            for prefix in ("\\xff*:", "{u}:"):
+                tab.click(".branch button", prefix)
+            table = {row[0]: row[1:3] for row in rows(tab, "Prefixes")}
+            sizes = [r("MEMORY", "USAGE", key) for key in odd]
+            same([table["\\xff*:"], table["a:"]],
+                 [["3", f"{sum(sizes)} B"], ["2", f"{sum(sizes[:2])} B"]])
+            same([table[name][0] for name in ("{long}:", "{u}:", "Others")],
+                 ["20", "10,500", "10,480"])
+            tab.click(".branch a", "*:b")
+            tab.wait_for_text(".detail", "\\xff*:b", "1 byte")
+            tab.click(".branch button", "Others")
+            tab.wait_for_text(".keys a", "{u}:")
+            check_many_prefixes(tab)
+
+
+def check_many_prefixes(tab):
+    """A prefix of many light keys appears late among heavier ones, each with its own prefix."""
+    kept, total, users, (count, missed) = tab.run("""
+      import("./prefixes.js").then(({ Prefixes }) => {
+        const prefixes = new Prefixes(":");
+        prefixes.add("small:1", 1);
+        for (let id = 0; id < 100000; id++) {
+          prefixes.add(`user:${id}:cart`, 100);
+          if (id >= 50000) prefixes.add(`user:late:${id}`, 1);
+        }
+        const users = prefixes.root.children.get("user:");
+        const late = users.children.get("user:late:");
+        return [[...prefixes.root.descendants()].length, prefixes.root.weight,
+                [users.count, users.missed, prefixes.root.children.size],
+                [late.count, late.missed]];
+      })""")
+    same([total, users], [10050001, [150000, 0, 2]])
+    assert kept <= 10000 and 45000 < count <= 50000 <= count + missed, (kept, count, missed)
+
+
+@pytest.mark.modes(follower="soak", shards="soak")
+def test_an_edit_keeps_all_bytes_and_the_ttl_and_overwrites_no_other_change():
+    key, every_byte = b"k\xff", bytes(range(256)) + b"\\x41\r\n"
+    with WebServer() as server, server.client() as r:
+        execute(r, ("SELECT", 2), ("SET", key, every_byte, "EX", 9000))
+        end = r("PEXPIRETIME", key)
+        with open_tab(server.url, "keys?db=2&key=k%5Cxff") as tab:
+            begin_edit(tab, "Edit value")
+            tab.type("\\x0")
+            save(tab, "escape is invalid")
+            tab.run("find('textarea').focus()")
+            tab.type("1")
+            save(tab)
+            same([r("GET", key), r("PEXPIRETIME", key)], [every_byte + b"\1", end])
+
+            execute(r, ("SET", key, "text"))
+            begin_edit(tab, "Edit value", "ü\\n\n")
+            execute(r, ("SET", key, HOSTILE))
+            for _ in range(2):
+                save(tab, "changed meanwhile", HOSTILE)
+            same(r("GET", key), HOSTILE.encode())
+            tab.click(".editor label", "Overwrite")
+            save(tab)
+            same(r("GET", key), "ü\\n\n".encode())
+
+            begin_edit(tab, "Change TTL", "0")
+            save(tab, "positive time")
+            execute(r, ("EXPIRE", key, 9000))
+            tab.fill(".editor input", "7 d")
+            save(tab, "changed meanwhile", "Expires at")
+            tab.click(".editor label", "Overwrite")
+            save(tab)
+            same(round(r("TTL", key) / 3600), 7 * 24)
+            edit(tab, "Change TTL", "none")
+            same(r("TTL", key), -1)
+
+            begin_edit(tab, "Edit value", "revived")
+            execute(r, ("DEL", key))
+            save(tab, "deleted meanwhile")
+            tab.press("Escape")
+            same(r("APPEND", key, "x" * (256 * 1024 + 1)), 256 * 1024 + 1)
+            tab.click(".edits button", "Edit value")
+            tab.wait_for_text(".editor", "at most 256 KiB")
+            tab.press("Escape")
+            edit(tab, "Delete key")
+            tab.wait_for_text(".head", "0 found")
+            same(r("DBSIZE"), 0)
+
+
+@pytest.mark.modes(follower="soak", shards="soak")
+def test_elements_of_all_types_are_edited_unless_they_have_changed():
+    def check_conflict(command, button, *texts):
+        begin_edit(tab, button, *texts)
+        execute(r, command)
+        save(tab, "Not saved")
+        tab.press("Escape")
+
+    with WebServer() as server, server.client() as r:
+        execute(r, ("HSET", "hash", "a", 1, b"b\xff", b"\0"), ("RPUSH", "list", *"aab"),
+                ("HEXPIRE", "hash", 9000, "FIELDS", 1, b"b\xff"), ("SADD", "members", *"ab"),
+                ("ZADD", "zset", "-inf", "a", 0.1, "b"), ("XADD", "stream", "1-1", "f", "v"))
+        with open_tab(server.url, "keys") as tab:
+            for key, noun, texts, other_change in (
+                    ("hash", "field", "cd", ("HINCRBY", "hash", b"b\xff", 1)),
+                    ("list", "element", "c", ("LPUSH", "list", "z")),
+                    ("members", "member", "c", ("SMOVE", "members", "moved", 5)),
+                    ("zset", "member", "c9", ("ZINCRBY", "zset", 1, "b"))):
+                open_key(tab, key)
+                edit(tab, "Delete")
+                edit(tab, "Edit", "5")
+                edit(tab, f"Add {noun}", *texts)
+                check_conflict(other_change, "Edit", "7")
+            check_conflict(("ZADD", "zset", 10, "d"), "Add member", "d")
+            check_conflict(("ZADD", "zset", 6, "b"), "Delete")
+            open_key(tab, "stream")
+            edit(tab, "Delete")
+            edit(tab, "Add entry", "g", "w")
+        same([r("HMGET", "hash", "a", b"b\xff", "c"), r("LRANGE", "list", 0, -1),
+              r("SMEMBERS", "members"), r("SMEMBERS", "moved"), r("ZMSCORE", "zset", *"abcd"),
+              [fields for _, fields in r("XRANGE", "stream", "-", "+")]],
+             [[None, b"6", b"d"], [b"z", b"5", b"b", b"c"], [b"c"], [b"5"],
+              [None, b"6", b"9", b"10"], [[b"g", b"w"]]])
+        assert r("HTTL", "hash", "FIELDS", 1, b"b\xff")[0] > 0
+
+
+def test_edits_and_the_tree_have_only_the_rights_of_the_user():
+    with WebServer(requirepass="secret") as server, server.client() as r:
+        execute(r, ("AUTH", "secret"), ("MSET", "app:text", 1, "private:1", 1),
+                ("RPUSH", "app:list", "a"),
+                ("ACL", "SETUSER", "ann", "on", ">word", "~app:*", "+@read", "+set"))
+        with open_tab(server.url, "keys") as tab:
+            log_in(tab, "ann", "word")
+            open_key(tab, "app:text")
+            edit(tab, "Edit value", "2")
+            open_key(tab, "app:list")
+            begin_edit(tab, "Delete")
+            save(tab, "may not do this", "'eval'")
+            execute(r, ("ACL", "SETUSER", "ann", "+eval", "+lset"))
+            save(tab, "may not do this", "LREM")
+            same([r("GET", "app:text"), r("LRANGE", "app:list", 0, -1)], [b"2", [b"a"]])
+            tab.press("Escape")
+            tab.choose("View", ":")
+            tab.wait_for_text(".tree", "All 3 keys", "Only counts")
+            tab.fill(".toolbar input", "app:*", "Enter")
+            tab.wait_for_text(".tree", "All 2 keys", "Memory")
+            assert "private" not in repr(r("ACL", "LOG", 128))
+            go(tab, "console")
+            tab.fill(".console input", "ge")
+            tab.wait_for_text(".completion", "needs COMMAND DOCS")
+
+
+def test_a_login_survives_a_reload_without_a_stored_password_and_ends_with_the_logout():
+    builds_cluster()
+    stored = "JSON.stringify([document.cookie, localStorage, sessionStorage])"
+    with Certificates() as files:
+        files.make("server", "ca")
+        with WebServer(requirepass="secret", http_tls="yes", tls_auth_clients="no",
+                       tls_cert_file=files["server.crt"], tls_key_file=files["server.key"]) \
+                as server, open_tab(server.url, "keys?key=k") as tab:
+            def set_key():
+                return post(server.http_port, b"SET k v", {"Authorization": f"Bearer {token}"},
+                            tls=files.context()).status
+
+            log_in(tab, "default", "secret")
+            token = tab.wait("sessionStorage.login && JSON.parse(sessionStorage.login).token")
+            login = f'{{"user":"default","token":"{token}"}}'
+            same([json.loads(tab.run(stored)), set_key()], [["", {}, {"login": login}], 200])
+            tab.driver.refresh()
+            tab.wait_for_text(".value", "v")
+            tab.click("#account", "Log out default")
+            tab.wait("find('#login') && !document.querySelector('.value')")
+            same([tab.run(stored), set_key()], ['["",{},{}]', 401])
+
+            log_in(tab, "default", "secret")
+            begin_edit(tab, "Edit value", "later")
+            server.kill()
+            save(tab, "may have been made")
+            server.start()
+            wait_until_ready(server.http_port, tls=files.context())
+            save(tab)  # The page still has the password.
+            tab.wait_for_text(".value", "later")
+            tab.driver.refresh()
+            tab.wait_for_text("#login-error", "no longer accepts")
+            same(tab.run(stored), '["",{},{}]')
+
+
+@pytest.mark.modes(follower="soak", shards="soak")
+def test_the_console_completes_commands_keywords_and_keys():
+    with WebServer() as server, server.client() as r, open_tab(server.url, "console") as tab:
+        execute(r, ("SELECT", 1), ("MSET", b"a* \xff", "odd", "ab", 1))
+        enter(tab, "SELECT 1")
+        tab.type("lpop ")
+        tab.wait_for_text(".completion", "LPOP key [count]")
+        for text, tabs, line in (("hgeta", 1, "HGETALL "), ("incr", 2, "INCRBY"),
+                                 ("object en", 1, "object ENCODING "),
+                                 ("set k 'a b' ke", 1, "set k 'a b' KEEPTTL "),
+                                 ("get a*", 1, 'get "a* \\xff" ')):
+            tab.fill(".console input", text, *["Tab"] * tabs)
+            tab.wait("document.activeElement.value === given[0]", line)
+        tab.press("Enter")
+        tab.wait_for_text(".reply", '"odd"')
+        tab.type("z", "Escape", "Tab")
+        same(tab.run("document.activeElement.textContent"), "Run")
 
 
 def test_the_console_quotes_and_prints_like_redis_cli():
@@ -623,8 +913,6 @@ def test_a_login_is_needed_and_a_user_with_few_rights_sees_notes():
             tab.wait_for_text("#login-error", "no longer accepts")
             log_in(tab, "default", "secret")
             tab.wait_for_text(f"{panel('Clients')} tr", "default")
-            same(tab.run("[document.cookie, sessionStorage.length, localStorage.length]"),
-                 ["", 0, 0])
             tab.click("#account", "Log out")
             tab.wait("find('#login') && !document.querySelector('table')")
 

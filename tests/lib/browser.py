@@ -1,187 +1,150 @@
-"""Headless Chromium, driven through the pipe of its DevTools protocol.
+"""Headless Chromium, driven by Selenium through chromedriver.
 
     with Browser() as browser, browser.tab(server.url) as tab:
         tab.click("nav a", "Console")
         tab.type("PING", "Enter")
         tab.wait_for_text(".log", "PONG")
 
-A tab fails at the end of its `with` block if the page has logged an error, or has requested
-anything from another origin.
+A tab fails at the end of its `with` block if the page has logged an error. This includes any
+request to another origin, which its Content-Security-Policy refuses. Only the newest open tab can
+be used.
 """
 
-import base64
-import fcntl
-import json
+import contextlib
 import os
-import select
 import signal
 import subprocess
 import tempfile
-import time
-import urllib.parse
 
 from programs import find
-from quoin import die_with_parent
+from quoin import die_with_parent, free_port, wait_for
+from web import try_get
+
+try:
+    from selenium import webdriver
+    from selenium.common import exceptions
+    from selenium.webdriver.chromium.remote_connection import ChromiumRemoteConnection
+    from selenium.webdriver.support.ui import Select, WebDriverWait
+except ImportError:  # The first tier collects all tests, but lacks this package.
+    webdriver = None
 
 SECONDS = 60
-FLAGS = ["--headless", "--remote-debugging-pipe", "--disable-gpu", "--disable-quic",
-         "--no-first-run", "--disable-background-networking", "--disable-component-update",
-         "--disable-sync", "--disable-extensions", "--disable-breakpad", "--disable-dev-shm-usage",
-         "--no-proxy-server", "--hide-scrollbars", "--no-startup-window",
+FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--disable-component-update",
+         "--disable-extensions", "--disable-breakpad", "--disable-dev-shm-usage",
+         "--no-proxy-server", "--hide-scrollbars",
+         "--remote-debugging-pipe",  # Chromium ends with the pipe, also if the test is killed.
          # Otherwise Chromium starts more processes, for its own user interface and as spares.
          "--disable-features=PreloadTopChromeWebUI,InitialWebUI,WebUIOmniboxPopup,"
          "WebUIOmniboxAimPopup,SpareRendererForSitePerProcess",
          "--host-resolver-rules=MAP *.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
-KEY_CODES = {"Tab": 9, "Enter": 13, "Escape": 27, "ArrowLeft": 37, "ArrowUp": 38,
-             "ArrowRight": 39, "ArrowDown": 40}
 
 # `find` returns the first visible element that matches and contains the text.
-HELPERS = """
+EVALUATE = """
 const all = (selector, text = "") => [...document.querySelectorAll(selector)]
   .filter((element) => element.checkVisibility() && element.textContent.includes(text));
 const find = (selector, text) => all(selector, text)[0];
+const given = arguments[1];
+return eval(arguments[0]);
 """
 
 
-class Browser:
+class Browser(contextlib.ExitStack):
     def __init__(self):
-        self.profile = tempfile.TemporaryDirectory(prefix="quoin-test-", ignore_cleanup_errors=True)
-        self.output = tempfile.TemporaryFile()
-        self.received, self.last_id, self.tabs = b"", 0, {}
-        their_input, self.requests = os.pipe()
-        self.responses, their_output = os.pipe()
+        super().__init__()
+        assert webdriver, "Selenium is missing: deps/install full installs it"
+        try:
+            self.driver = self._connect(self._start_chromedriver())
+        except BaseException:
+            self.close()
+            raise
 
-        def prepare():  # Chromium reads from descriptor 3 and writes to descriptor 4.
-            die_with_parent()
-            copies = [fcntl.fcntl(fd, fcntl.F_DUPFD_CLOEXEC, 5)
-                      for fd in (their_input, their_output)]
-            for copy, fd in zip(copies, (3, 4)):
-                os.dup2(copy, fd)
+    def _start_chromedriver(self):
+        """The class Service of Selenium would leave the process behind if the test is killed."""
+        home = self.enter_context(
+            tempfile.TemporaryDirectory(prefix="quoin-test-", ignore_cleanup_errors=True))
+        port = free_port()
+        process = self.enter_context(subprocess.Popen(
+            [find("chromedriver"), f"--port={port}"], stdin=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL, preexec_fn=die_with_parent, start_new_session=True,
+            env={**os.environ, "TMPDIR": home, "XDG_CONFIG_HOME": home}))
+        self.callback(os.killpg, process.pid, signal.SIGKILL)
+        wait_for(lambda: try_get(port, "/status"), SECONDS, "chromedriver")
+        return f"http://127.0.0.1:{port}"
 
+    def _connect(self, url):
+        options = webdriver.ChromeOptions()
+        options.binary_location = find("chromium")
+        options.accept_insecure_certs = True
+        options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+        options.set_capability("timeouts", {"script": SECONDS * 1000})
         # Chromium does not start as root with its sandbox.
-        flags = FLAGS + (["--no-sandbox"] if os.geteuid() == 0 else [])
-        self.process = subprocess.Popen(
-            [find("chromium"), *flags, f"--user-data-dir={self.profile.name}"],
-            stdin=subprocess.DEVNULL, stdout=self.output, stderr=self.output, close_fds=False,
-            preexec_fn=prepare, start_new_session=True,
-            env={**os.environ, "TMPDIR": self.profile.name, "XDG_CONFIG_HOME": self.profile.name})
-        os.close(their_input)
-        os.close(their_output)
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        os.killpg(self.process.pid, signal.SIGKILL)
-        self.process.wait()
-        self.profile.cleanup()
+        for flag in FLAGS + (["--no-sandbox"] if os.geteuid() == 0 else []):
+            options.add_argument(flag)
+        connection = ChromiumRemoteConnection(url, "goog", "chrome", ignore_proxy=True)
+        self.callback(connection.close)
+        return webdriver.Remote(connection, options=options)
 
     def tab(self, url, **how):
-        return Tab(self, url, **how)
-
-    def call(self, method, session=None, **parameters):
-        """Returns the result. Passes the events that arrive meanwhile to their tabs."""
-        self.last_id += 1
-        request = {"id": self.last_id, "method": method, "params": parameters,
-                   **({"sessionId": session} if session else {})}
-        data = json.dumps(request).encode() + b"\0"
-        while data:
-            data = data[os.write(self.requests, data):]
-        while (message := self._receive()).get("id") != self.last_id:
-            if "method" in message and message.get("sessionId") in self.tabs:
-                self.tabs[message["sessionId"]].handle_event(message["method"], message["params"])
-        if "error" in message:
-            raise CallFailed(f"{method}: {message['error']}")
-        return message["result"]
-
-    def _receive(self):
-        while b"\0" not in self.received:
-            is_ready = select.select([self.responses], [], [], SECONDS)[0]
-            data = os.read(self.responses, 1 << 20) if is_ready else b""
-            if not data:
-                self.output.seek(0)
-                raise AssertionError(f"Chromium does not answer: {self.output.read()[-2000:]}")
-            self.received += data
-        message, self.received = self.received.split(b"\0", 1)
-        return json.loads(message)
+        return Tab(self.driver, url, **how)
 
 
-class CallFailed(Exception):
-    """Chromium has refused a call, for example because the page is being replaced."""
+def is_problem(entry):
+    """Chromium logs each response such as 401, which the page expects and handles. It also requests
+    the icon at times of its own choice, at which the server may be stopped."""
+    url, _, text = entry["message"].partition(" ")
+    if entry.get("source") == "network":
+        is_lost_icon = url.endswith("/icon.svg") and "net::" in text
+        return not url.endswith(("/resp", "/ready", "/login", "/logout")) and not is_lost_icon
+    return entry["level"] == "SEVERE" or entry.get("source") == "console-api"
 
 
 class Tab:
     """`script` runs in each document before its own scripts."""
 
-    def __init__(self, browser, url, width=1280, height=800, dark=False, script=""):
-        self.browser = browser
-        self.origin = urllib.parse.urlsplit(url).netloc
-        self.problems = []
+    def __init__(self, driver, url, width=1280, height=800, dark=False, script=""):
+        self.driver = driver
         self.is_checked = True  # False: the page is expected to cause problems
-        self.target = browser.call("Target.createTarget", url="about:blank")["targetId"]
-        self.session = browser.call("Target.attachToTarget", targetId=self.target,
-                                    flatten=True)["sessionId"]
-        browser.tabs[self.session] = self
-        for domain in ("Page", "Runtime", "Log", "Network"):
-            self.call(f"{domain}.enable")
+        self.previous = driver.current_window_handle
+        driver.switch_to.new_window("tab")
         self.call("Page.addScriptToEvaluateOnNewDocument", source=script)
         self.resize(width, height)
         self.prefer_dark(dark)
-        self.call("Page.navigate", url=url)
-        self.wait("location.href !== 'about:blank' && document.readyState === 'complete'")
+        driver.get(url)
 
     def __enter__(self):
         return self
 
     def __exit__(self, kind, *_):
         text = self.run("document.body?.innerText ?? ''")
-        self.browser.call("Target.closeTarget", targetId=self.target)
-        del self.browser.tabs[self.session]
+        self.driver.close()
+        self.driver.switch_to.window(self.previous)
+        log = self.driver.execute("getLog", {"type": "browser"})["value"]
+        problems = list(filter(is_problem, log))
         if kind is not None:
             print("\n".join(f"page: {line}" for line in text[:3000].splitlines() if line))
-        assert not (self.is_checked and self.problems), self.problems[:5]
+        assert not (self.is_checked and problems), problems[:5]
 
     def call(self, method, **parameters):
-        return self.browser.call(method, self.session, **parameters)
+        """A command of DevTools, for what WebDriver lacks."""
+        request = {"cmd": method, "params": parameters}
+        return self.driver.execute("executeCdpCommand", request)["value"]
 
-    def handle_event(self, method, event):
-        if method == "Runtime.exceptionThrown":
-            self.problems.append(event["exceptionDetails"])
-        elif method == "Runtime.consoleAPICalled":
-            self.problems.append(event["args"])
-        elif method == "Log.entryAdded" and event["entry"]["level"] == "error":
-            # Chromium logs each response such as 401, which the page expects and handles. It also
-            # requests the icon at times of its own choice, at which the server may be stopped.
-            url, text = event["entry"].get("url", ""), event["entry"]["text"]
-            is_lost_icon = url.endswith("/icon.svg") and "net::" in text
-            if not url.endswith(("/resp", "/ready")) and not is_lost_icon:
-                self.problems.append(event["entry"])
-        elif method == "Network.requestWillBeSent":
-            url = urllib.parse.urlsplit(event["request"]["url"])
-            if url.scheme != "data" and url.netloc != self.origin:
-                self.problems.append(f"a request to {url.geturl()}")
+    def _retry(self, action, what):
+        """The page may replace or cover an element at any time, and a reload aborts scripts."""
+        passing = (exceptions.StaleElementReferenceException, exceptions.JavascriptException,
+                   exceptions.ElementClickInterceptedException,
+                   exceptions.ElementNotInteractableException, exceptions.TimeoutException)
+        return WebDriverWait(self.driver, SECONDS, 0.03, passing).until(lambda _: action(), what)
 
     # --- Looking ---
 
     def run(self, expression, *arguments):
         """Evaluates JavaScript, in which `all`, `find` and the array `given` are defined."""
-        source = f"{{ {HELPERS} const given = {json.dumps(arguments)}; {expression} }}"
-        answer = self.call("Runtime.evaluate", expression=source, returnByValue=True,
-                           awaitPromise=True)
-        assert "exceptionDetails" not in answer, answer["exceptionDetails"]
-        return answer["result"].get("value")
+        return self.driver.execute_script(EVALUATE, expression, list(arguments))
 
     def wait(self, expression, *arguments):
         """Returns the first true value of the expression."""
-        deadline = time.monotonic() + SECONDS
-        while True:
-            try:
-                if value := self.run(expression, *arguments):
-                    return value
-            except CallFailed:
-                pass
-            assert time.monotonic() < deadline, f"not true in {SECONDS} s: {expression} {arguments}"
-            time.sleep(0.03)
+        return self._retry(lambda: self.run(expression, *arguments), f"{expression} {arguments}")
 
     def wait_for_text(self, selector, *texts):
         """Waits for a visible element that contains all texts."""
@@ -193,7 +156,7 @@ class Tab:
 
     def screenshot(self):
         """The window as PNG."""
-        return base64.b64decode(self.call("Page.captureScreenshot")["data"])
+        return self.driver.get_screenshot_as_png()
 
     # --- Acting ---
 
@@ -206,15 +169,13 @@ class Tab:
             {"name": "prefers-color-scheme", "value": "dark" if dark else "light"}])
 
     def click(self, selector, text=""):
-        """The page may move the element at any time, so this does not use its coordinates."""
-        self.wait("const found = find(...given); found?.focus(); found?.click(); Boolean(found)",
-                  selector, text)
+        self._retry(lambda: self.wait("find(...given)", selector, text).click() or True,
+                    f"a click on {selector} {text}")
 
     def choose(self, label, value):
         """Chooses an option of the <select> with this label."""
-        self.wait("const select = find('label', given[0])?.control; "
-                  "if (select) select.value = given[1]; select?.value === given[1] && "
-                  "select.dispatchEvent(new Event('change'))", label, value)
+        select = Select(self.wait("find('label', given[0])?.control", label))
+        self._retry(lambda: select.select_by_value(value) or True, f"the option {value}")
 
     def fill(self, selector, text, *keys):
         self.wait("const field = find(given[0]); field?.focus(); field?.select(); Boolean(field)",
@@ -222,13 +183,14 @@ class Tab:
         self.type(text, *keys)
 
     def type(self, text, *keys):
-        """Inserts text at the focus, and then presses keys."""
+        """Pastes text at the focus, which is faster than a key for each character. Then presses
+        keys."""
         self.call("Input.insertText", text=text)
-        self.press(*keys)
+        if keys:
+            self.press(*keys)
 
     def press(self, *keys):
-        for key in keys:
-            event = {"key": key, "windowsVirtualKeyCode": KEY_CODES.get(key, 0)}
-            text = "\r" if key == "Enter" else "" if key in KEY_CODES else key
-            self.call("Input.dispatchKeyEvent", type="keyDown", text=text, **event)
-            self.call("Input.dispatchKeyEvent", type="keyUp", **event)
+        """Each key is a character, or a name such as "Enter" or "ArrowUp"."""
+        codes = [key if len(key) == 1 else getattr(webdriver.Keys, key.upper().replace("ARROW", ""))
+                 for key in keys]
+        webdriver.ActionChains(self.driver).send_keys(*codes).perform()

@@ -225,6 +225,30 @@ def test_logins_and_permissions_are_those_of_the_redis_protocol():
         ask(r, "EXISTS k", 0)
 
 
+def test_a_token_stands_for_its_password_until_the_logout():
+    def log_in():
+        token = expect(request(port, "POST", "/login", auth=ann), 200).body.decode().strip()
+        return {"Authorization": f"Bearer {token}"}
+
+    with WebServer() as server, server.client() as r:
+        port, ann = server.http_port, ("ann", "word")
+        ask(r, "ACL SETUSER ann on >word ~a* +set", "OK")
+        one, other = log_in(), log_in()
+        for how in ({}, {"auth": ("ann", "wrong")}, {"headers": one}):
+            expect(request(port, "POST", "/login", **how), 401)
+        same(len(r("ACL", "LOG")), 1)
+        for headers in ({"Origin": "http://other.test"}, {"Host": "other.test"}):
+            expect(request(port, "POST", "/login", auth=ann, headers=headers), 403)
+        expect(post(port, b"SET b 1", one), 200, "NOPERM")
+        expect(request(port, "POST", "/logout"), 401, "Bearer")
+        expect(request(port, "POST", "/logout", headers=one), 200)
+        expect(post(port, b"SET a 1", one), 401, "Log in again")  # not as the user default
+        ask(r, "ACL SETUSER default >secret", "OK")
+        same(resp(port, ("SET", "a", "x" * (MIB // 2)), headers=other), [b"OK"])
+        ask(r, "ACL SETUSER ann resetpass >new", "OK")
+        expect(post(port, b"SET a 1", other), 401, "WRONGPASS")
+
+
 def test_a_removed_auth_refuses_logins_without_showing_the_password():
     with WebServer("--rename-command", "auth", "") as server:
         response = expect(post(server.http_port, b"PING", auth=("default", "secret")), 403, "AUTH")

@@ -214,6 +214,33 @@ static void collect_cpu(void *context, struct metric_output *out)
                                           .thread = measure_cpu_time(RUSAGE_THREAD)});
 }
 
+/* ---- disk traffic ---- */
+
+struct disk_values {
+    uint64_t read, written;
+};
+
+#define AT(member) METRIC_AT(struct disk_values, member)
+static const struct metric disk_rows[] = {
+    {"disk_read_bytes", METRIC_COUNTER, UNIT_BYTES, AT(read),
+     "Bytes that the process has read from disks, and not from the page cache."},
+    {"disk_written_bytes", METRIC_COUNTER, UNIT_BYTES, AT(written),
+     "Bytes that the process has written to disks, in whole pages."},
+    {0},
+};
+#undef AT
+
+static void collect_disk(void *context, struct metric_output *out)
+{
+    enum { RUSAGE_BLOCK_SIZE = 512 }; /* on Linux, whatever the device */
+    (void)context;
+    struct rusage usage = {0};
+    (void)getrusage(RUSAGE_SELF, &usage);
+    metrics_put(out,
+                &(struct disk_values){.read = (uint64_t)usage.ru_inblock * RUSAGE_BLOCK_SIZE,
+                                      .written = (uint64_t)usage.ru_oublock * RUSAGE_BLOCK_SIZE});
+}
+
 void process_add_metrics(struct process *process, struct metrics *metrics)
 {
     static const struct metric_table tables[] = {
@@ -224,6 +251,7 @@ void process_add_metrics(struct process *process, struct metrics *metrics)
          .object = "listener",
          .labels = {{.name = "listener", .prefix = "listener"}}},
         {.section = SECTION_CPU, .rows = cpu_rows, .collect = collect_cpu},
+        {.section = SECTION_SCRAPED, .rows = disk_rows, .collect = collect_disk},
         {.section = SECTION_CLUSTER, .rows = cluster_rows, .collect = collect_config},
     };
     metrics_add_all(metrics, tables, COUNT_OF(tables), process);

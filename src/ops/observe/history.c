@@ -31,6 +31,15 @@ enum input {
     INPUT_DATA_SIZE,
     INPUT_WAL_SIZE,
     INPUT_DISK_FREE,
+    INPUT_PEER_BYTES_IN,
+    INPUT_PEER_BYTES_OUT,
+    INPUT_CPU_USER,
+    INPUT_CPU_SYSTEM,
+    INPUT_LOOP_USER,
+    INPUT_LOOP_SYSTEM,
+    INPUT_DISK_READ,
+    INPUT_DISK_WRITTEN,
+    INPUT_DISK_SIZE,
     INPUT_COUNT,
 };
 
@@ -56,13 +65,24 @@ static const char *const INPUT_NAMES[INPUT_COUNT] = {
     [INPUT_DATA_SIZE] = "data_size",
     [INPUT_WAL_SIZE] = "wal_size",
     [INPUT_DISK_FREE] = "disk_free",
+    [INPUT_PEER_BYTES_IN] = "total_net_repl_input_bytes",
+    [INPUT_PEER_BYTES_OUT] = "total_net_repl_output_bytes",
+    [INPUT_CPU_USER] = "used_cpu_user",
+    [INPUT_CPU_SYSTEM] = "used_cpu_sys",
+    [INPUT_LOOP_USER] = "used_cpu_user_main_thread",
+    [INPUT_LOOP_SYSTEM] = "used_cpu_sys_main_thread",
+    [INPUT_DISK_READ] = "disk_read_bytes",
+    [INPUT_DISK_WRITTEN] = "disk_written_bytes",
+    [INPUT_DISK_SIZE] = "disk_size",
 };
 static const enum metric_section SECTIONS[] = {SECTION_CLIENTS, SECTION_MEMORY, SECTION_PERSISTENCE,
-                                               SECTION_STATS, SECTION_SCRAPED};
+                                               SECTION_STATS,   SECTION_CPU,    SECTION_SCRAPED};
 
 enum formula {
     FORMULA_GAUGE,      /* `input` at the end of the interval */
     FORMULA_RATE,       /* the growth of `input` per second */
+    FORMULA_SUM_RATE,   /* the growth of `input` and `other` per second */
+    FORMULA_LINKS_RATE, /* like FORMULA_RATE, for a sum that decreases when a link is removed */
     FORMULA_SHARE,      /* the growth of `input`, divided by that of `input` and `other` */
     FORMULA_MEAN,       /* the growth of `input`, divided by that of `other` */
     FORMULA_PERCENTILE, /* of the durations of the commands */
@@ -98,6 +118,13 @@ static const struct series {
     {"data_size", FORMULA_GAUGE, .input = INPUT_DATA_SIZE},
     {"wal_size", FORMULA_GAUGE, .input = INPUT_WAL_SIZE},
     {"disk_free", FORMULA_GAUGE, .input = INPUT_DISK_FREE},
+    {"disk_size", FORMULA_GAUGE, .input = INPUT_DISK_SIZE},
+    {"disk_read_bytes_per_s", FORMULA_RATE, .input = INPUT_DISK_READ},
+    {"disk_written_bytes_per_s", FORMULA_RATE, .input = INPUT_DISK_WRITTEN},
+    {"peer_input_bytes_per_s", FORMULA_LINKS_RATE, .input = INPUT_PEER_BYTES_IN},
+    {"peer_output_bytes_per_s", FORMULA_LINKS_RATE, .input = INPUT_PEER_BYTES_OUT},
+    {"cpu", FORMULA_SUM_RATE, .input = INPUT_CPU_USER, .other = INPUT_CPU_SYSTEM},
+    {"loop_cpu", FORMULA_SUM_RATE, .input = INPUT_LOOP_USER, .other = INPUT_LOOP_SYSTEM},
 };
 
 struct reading {
@@ -240,11 +267,17 @@ static double compute_value(const struct series *series, const struct reading *b
                             const struct reading *now, const struct latency *durations)
 {
     double growth = growth_of(before, now, series->input);
+    double seconds = (double)(now->boot_us - before->boot_us) / 1e6;
     switch (series->formula) {
     case FORMULA_GAUGE:
         return now->inputs[series->input];
     case FORMULA_RATE:
-        return divide(growth * 1e6, (double)(now->boot_us - before->boot_us));
+        return divide(growth, seconds);
+    case FORMULA_SUM_RATE:
+        return divide(growth + growth_of(before, now, series->other), seconds);
+    case FORMULA_LINKS_RATE:
+        return now->inputs[series->input] < before->inputs[series->input] ? NAN
+                                                                          : divide(growth, seconds);
     case FORMULA_SHARE:
         return divide(growth, growth + growth_of(before, now, series->other));
     case FORMULA_MEAN:

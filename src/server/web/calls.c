@@ -1,5 +1,6 @@
-/* /resp and /metrics. A call is a request whose commands run as a batch (server/resp/batch.h). The
- * batch of /metrics is an INFO without any section, so the rules for INFO decide who gets them. */
+/* /resp, /metrics and /login. A call is a request whose commands run as a batch
+ * (server/resp/batch.h). The batch of /metrics is an INFO without any section, so the rules for
+ * INFO decide who gets them. The batch of /login has only its AUTH. */
 #include "base/metrics/prometheus.h"
 #include "base/resp/resp_reader.h"
 #include "base/util/mem.h"
@@ -11,13 +12,16 @@
 
 #define RESP_TYPE "application/x-resp"
 
+enum web_call_kind { WEB_CALL_RESP, WEB_CALL_METRICS, WEB_CALL_LOGIN };
+
 struct web_call {
     struct web *web;
     struct http_connection *connection;
-    bool is_for_metrics, is_from_browser;
+    enum web_call_kind kind;
+    bool is_from_browser;
     bool lacks_body; /* Only the login is tried, so that ACL LOG shows its failure. */
     struct buf credentials, commands;
-    struct bytes user; /* who has logged in; may point into `credentials` */
+    struct bytes user, password; /* of the login; may point into `credentials` */
     struct batch *batch;
 };
 
@@ -40,7 +44,7 @@ static const struct sessions *sessions_of(const struct web *web)
  * also to /resp after the user has logged out of the page. */
 static struct http_response refusal(const struct web_call *call, int status)
 {
-    bool has_challenge = status == 401 && call->is_for_metrics && !call->is_from_browser;
+    bool has_challenge = status == 401 && call->kind == WEB_CALL_METRICS && !call->is_from_browser;
     return (struct http_response){.status = status,
                                   .headers = has_challenge ? WEB_NO_STORE
                                                  "WWW-Authenticate: Basic realm=\"Quoin\"\r\n"
@@ -74,11 +78,23 @@ static bool may_see(const void *context, struct bytes name)
     return user != NULL && acl_user_permits_reading(&user->permissions, name);
 }
 
+static void respond_with_token(const struct web_call *call)
+{
+    char token[WEB_TOKEN_SIZE];
+    web_tokens_issue(&call->web->tokens, call->user, call->password,
+                     sessions_of(call->web)->now.boot_us, token);
+    http_respond_text(call->connection,
+                      (struct http_response){.status = 200, .headers = WEB_NO_STORE}, "%.*s",
+                      WEB_TOKEN_SIZE, token);
+}
+
 static void respond_with_answer(const struct web_call *call, struct buf *replies)
 {
     struct http_response response = {.status = 200, .type = RESP_TYPE, .headers = WEB_NO_STORE};
-    if (!call->is_for_metrics) {
+    if (call->kind == WEB_CALL_RESP) {
         http_respond(call->connection, response, replies);
+    } else if (call->kind == WEB_CALL_LOGIN && call->web->node.server != NULL) {
+        respond_with_token(call);
     } else if (replies->size == 0 || call->web->node.server == NULL) {
         http_respond_text(call->connection, refusal(call, 503), "This node is stopping.");
     } else if (resp_is_error(buf_bytes(replies))) {
@@ -125,6 +141,27 @@ static void finish_call(void *context, enum batch_result result, struct buf *rep
 
 /* ---- requests ---- */
 
+/* Returns the token of the scheme Bearer (RFC 6750). For another scheme, `data` is NULL. */
+static struct bytes token_of(struct bytes header)
+{
+    struct bytes scheme = BYTES_LITERAL("Bearer ");
+    if (header.size < scheme.size ||
+        !bytes_equal_nocase(bytes_of(header.data, scheme.size), scheme))
+        return (struct bytes){0};
+    return http_trim_spaces(bytes_of(header.data + scheme.size, header.size - scheme.size));
+}
+
+/* Like http_decode_basic, but also for a token. */
+static bool decode_login(const struct web *web, struct bytes header, struct buf *decoded,
+                         struct bytes *user, struct bytes *password)
+{
+    struct bytes token = token_of(header);
+    if (token.data == NULL)
+        return http_decode_basic(header, decoded, user, password);
+    return web_tokens_resolve(&web->tokens, token, sessions_of(web)->now.boot_us, decoded, user,
+                              password);
+}
+
 /* The functions below respond if they return false. */
 static bool refuse(const struct web_call *call, int status, const char *text)
 {
@@ -139,11 +176,12 @@ static bool admit(const struct web_call *call, const struct http_request *reques
         http_respond_text(call->connection, refusal(call, 503), "This node %s.", web->start_phase);
         return false;
     }
-    const char *prohibition = web_find_prohibition(
-        sessions_of(web), http_connection_socket(call->connection), request, call->is_for_metrics);
+    const char *prohibition =
+        web_find_prohibition(sessions_of(web), http_connection_socket(call->connection), request,
+                             call->kind == WEB_CALL_METRICS);
     if (prohibition != NULL)
         return refuse(call, 403, prohibition);
-    if (!call->is_for_metrics && !http_request_has_type(request, RESP_TYPE))
+    if (call->kind == WEB_CALL_RESP && !http_request_has_type(request, RESP_TYPE))
         return refuse(call, 415, "The Content-Type of the request must be " RESP_TYPE ".");
     if (web->node.is_stopping(web->node.context))
         return refuse(call, 503, "This node is stopping.");
@@ -158,11 +196,17 @@ static bool read_login(struct web_call *call, const struct http_request *request
     call->is_from_browser =
         bytes_start_with(http_request_header(request, "user-agent"), BYTES_LITERAL("Mozilla/"));
     options->has_login = header.data != NULL;
+    bool has_token = token_of(header).data != NULL;
+    /* A token that could get its own successor would never expire. */
+    if (call->kind == WEB_CALL_LOGIN && (!options->has_login || has_token))
+        return refuse(call, 401, "Send a user and a password, with the scheme Basic.");
     if (!options->has_login)
         return users_is_login_optional(&sessions_of(call->web)->users) ||
                refuse(call, 401, "This server needs a login.");
-    if (!http_decode_basic(header, &call->credentials, &options->user, &options->password))
-        return refuse(call, 401, "The header Authorization is not valid for the scheme Basic.");
+    if (!decode_login(call->web, header, &call->credentials, &options->user, &options->password))
+        return refuse(call, 401,
+                      has_token ? "The token has ended, or is from another node. Log in again."
+                                : "The header Authorization is not valid for the scheme Basic.");
     if (options->user.size == 0)
         options->user = BYTES_LITERAL("default");
     return true;
@@ -171,8 +215,11 @@ static bool read_login(struct web_call *call, const struct http_request *request
 /* The last inline command needs no line end, which helps users of curl. */
 static bool read_commands(struct web_call *call, const struct http_request *request)
 {
-    struct bytes body =
-        call->is_for_metrics || call->lacks_body ? BYTES_LITERAL("INFO none") : request->body;
+    if (call->kind == WEB_CALL_LOGIN)
+        return true;
+    struct bytes body = call->kind == WEB_CALL_METRICS || call->lacks_body
+                            ? BYTES_LITERAL("INFO none")
+                            : request->body;
     buf_append(&call->commands, body);
     if (body.size > 0 && body.data[0] != '*' && body.data[body.size - 1] != '\n')
         buf_append_string(&call->commands, "\r\n");
@@ -192,16 +239,14 @@ static void hang_up(void *state)
 }
 
 static void begin_call(struct web *web, struct http_connection *connection,
-                       const struct http_request *request, bool is_for_metrics)
+                       const struct http_request *request, enum web_call_kind kind)
 {
     struct web_call *call = mem_alloc(sizeof(*call));
-    *call = (struct web_call){.web = web,
-                              .connection = connection,
-                              .is_for_metrics = is_for_metrics,
-                              .lacks_body = request->lacks_body};
+    *call = (struct web_call){
+        .web = web, .connection = connection, .kind = kind, .lacks_body = request->lacks_body};
     web->call_count++;
     struct batch_options options = {.socket = http_connection_socket(connection),
-                                    .is_unrecorded = is_for_metrics,
+                                    .is_unrecorded = kind != WEB_CALL_RESP,
                                     .replies_max = WEB_REPLIES_MAX,
                                     .done = finish_call,
                                     .context = call};
@@ -211,6 +256,7 @@ static void begin_call(struct web *web, struct http_connection *connection,
         return;
     }
     call->user = options.has_login ? options.user : BYTES_LITERAL("default");
+    call->password = options.password;
     options.commands = buf_bytes(&call->commands);
     call->batch = server_begin_batch(web->node.server, &options);
     http_watch_hangup(connection, hang_up, call);
@@ -227,7 +273,7 @@ bool web_screen_request(void *context, const struct http_request *head)
         return true;
     struct buf credentials = {0};
     const struct user *user = NULL;
-    if (header.data != NULL && http_decode_basic(header, &credentials, &name, &password))
+    if (header.data != NULL && decode_login(web, header, &credentials, &name, &password))
         user = name.size == 0 ? users->standard : users_find(users, name);
     bool is_valid = user != NULL && user->permissions.is_on &&
                     acl_user_has_password(&user->permissions, password);
@@ -238,11 +284,31 @@ bool web_screen_request(void *context, const struct http_request *head)
 void web_handle_resp(void *context, struct http_connection *connection,
                      const struct http_request *request)
 {
-    begin_call(context, connection, request, false);
+    begin_call(context, connection, request, WEB_CALL_RESP);
 }
 
 void web_handle_metrics(void *context, struct http_connection *connection,
                         const struct http_request *request)
 {
-    begin_call(context, connection, request, true);
+    begin_call(context, connection, request, WEB_CALL_METRICS);
+}
+
+void web_handle_login(void *context, struct http_connection *connection,
+                      const struct http_request *request)
+{
+    begin_call(context, connection, request, WEB_CALL_LOGIN);
+}
+
+/* Whoever has a token may revoke it, also while the node cannot check logins. */
+void web_handle_logout(void *context, struct http_connection *connection,
+                       const struct http_request *request)
+{
+    struct web *web = context;
+    struct bytes token = token_of(http_request_header(request, "authorization"));
+    web_tokens_revoke(&web->tokens, token);
+    struct http_response response = {.status = token.data != NULL ? 200 : 401,
+                                     .headers = WEB_NO_STORE};
+    http_respond_text(connection, response, "%s",
+                      token.data != NULL ? "logged out"
+                                         : "Send the token, with the scheme Bearer.");
 }

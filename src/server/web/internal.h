@@ -5,6 +5,7 @@
 
 #include "base/http/port.h"
 #include "base/http/server.h"
+#include "server/web/tokens.h"
 #include "server/web/web.h"
 
 enum {
@@ -22,14 +23,15 @@ struct web {
     struct http_port port;
     struct web_node node; /* `server` is NULL unless the component is attached */
     size_t call_count;
+    struct web_tokens tokens;
     /* The thread of the start. */
     pthread_t thread;
     int end_fd; /* an eventfd that ends the thread; -1: there is no thread */
     _Atomic(const char *) start_phase;
 };
 
-/* calls.c: the routes that need a session */
-http_handler_fn web_handle_resp, web_handle_metrics;
+/* calls.c: the routes that need a login */
+http_handler_fn web_handle_resp, web_handle_metrics, web_handle_login, web_handle_logout;
 http_screen_fn web_screen_request;
 
 /* files.c */

@@ -53,6 +53,7 @@ static void handle_ready(void *context, struct http_connection *connection,
 static const struct http_route routes[] = {
     {"GET", "/health", handle_health},       {"GET", "/ready", handle_ready},
     {"GET", "/metrics", web_handle_metrics}, {"POST", "/resp", web_handle_resp},
+    {"POST", "/login", web_handle_login},    {"POST", "/logout", web_handle_logout},
     {"GET", "/*", web_handle_file},          {0},
 };
 
@@ -207,5 +208,6 @@ void web_close(struct web *web)
     end_thread(web);
     ASSERT(web->call_count == 0);
     http_port_close(&web->port);
+    web_tokens_fini(&web->tokens);
     mem_free(web);
 }

@@ -1,4 +1,4 @@
-/* What http-port serves: /health, /ready, /metrics, /resp and the files of the web page.
+/* What http-port serves: /health, /ready, /metrics, /resp, /login, /logout and the web page.
  *
  *   web_open --> starting --web_attach--> serving --web_detach--> stopped --> web_close
  *

@@ -18,7 +18,12 @@ export function fromArray(array) {
   return parts.join("");
 }
 
-export const toArray = (bytes) => Uint8Array.from(bytes, (byte) => byte.charCodeAt(0));
+export function toArray(bytes) {
+  const array = new Uint8Array(bytes.length);
+  for (let at = 0; at < bytes.length; at++) array[at] = bytes.charCodeAt(at);
+  return array;
+}
+
 export const fromText = (text) => fromArray(new TextEncoder().encode(text));
 export const fromHex = (digits) => String.fromCharCode(parseInt(digits, 16));
 export const toHex = (byte) => byte.charCodeAt(0).toString(16).padStart(2, "0");

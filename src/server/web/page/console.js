@@ -2,8 +2,9 @@
 // selected database and the open transaction, and sends them again with each line.
 import { showProse } from "./bytes.js";
 import { formatReply, splitLine } from "./cli.js";
+import { Completion } from "./completion.js";
 import { h } from "./dom.js";
-import { send } from "./server.js";
+import { selection, sendAfter } from "./server.js";
 
 const ENTRIES_MAX = 200;
 const OK = { kind: "+", value: "OK" };
@@ -38,7 +39,7 @@ class Session {
       return OK;
     }
     if (this.queue) return this.#continueTransaction(words, signal);
-    const reply = await this.#send(name === "SELECT" ? [] : this.#selection(), [words], signal);
+    const reply = await this.#send(name === "SELECT" ? [] : selection(this.database), [words], signal);
     if (name === "MULTI" && reply.kind === "+") this.queue = [];
     this.#noteSelect(words, reply);
     return reply;
@@ -49,7 +50,7 @@ class Session {
   async #continueTransaction(words, signal) {
     const name = nameOf(words) === "ONCE" && /^exec$/i.test(words[2]) ? "EXEC" : nameOf(words);
     const { queue } = this;
-    const setup = [...this.#selection(), ["MULTI"]];
+    const setup = [...selection(this.database), ["MULTI"]];
     if (name !== "EXEC" && name !== "DISCARD") {
       const reply = await this.#send(setup, [words], signal);
       queue.push({ words, isQueued: reply.kind === "+" });
@@ -63,24 +64,12 @@ class Session {
     return reply;
   }
 
-  #selection() {
-    return this.database === "0" ? [] : [["SELECT", this.database]];
-  }
-
   #noteSelect(words, reply) {
     if (nameOf(words) === "SELECT" && reply?.kind === "+") this.database = words[1];
   }
 
-  // Returns the last reply. If the server refused `setup`, it would execute the commands in
-  // database 0 or outside of the transaction. So `setup` is tried alone first.
   async #send(setup, commands, signal) {
-    const refused = (replies) => replies.slice(0, setup.length).find(({ kind }) => kind === "-");
-    const refusal = setup.length > 0 && refused(await send(setup, signal));
-    if (refusal) throw new Error(`Nothing was executed: ${refusal.value}`);
-    const replies = await send([...setup, ...commands], signal);
-    if (refused(replies))
-      throw new Error(`The command was sent, but without its SELECT or MULTI: ${refused(replies).value}`);
-    return replies.length > setup.length ? replies.at(-1) : error("The server has sent no reply.");
+    return (await sendAfter(setup, commands, signal)).at(-1) ?? error("The server has sent no reply.");
   }
 }
 
@@ -92,11 +81,14 @@ export function consoleView() {
   let running = null; // the AbortController of the current command
 
   const log = h("div.log", { role: "log", tabindex: 0, "aria-label": "Commands and replies" },
-    h("p.muted", "Type commands as in redis-cli. They run with the permissions of your user, and they change real data."));
+    h("p.muted", "Type commands as in redis-cli; Tab completes. They run with the permissions of your user, and they change real data."));
   const prompt = h("span.prompt", session.prompt);
   const input = h("input", { "aria-label": "Command", autocomplete: "off", autocapitalize: "off",
     spellcheck: "false", onkeydown: handleKey });
+  const completion = new Completion(input, () => Number(session.database));
   const cancel = h("button", { type: "button", hidden: true, onclick: () => running?.abort() }, "Cancel");
+  // The completion takes room from the log, and would cover the last reply.
+  new ResizeObserver(() => (log.scrollTop = log.scrollHeight)).observe(completion.element);
 
   async function replyTo(line) {
     const words = splitLine(line);
@@ -113,6 +105,7 @@ export function consoleView() {
     event.preventDefault();
     const line = input.value.trim();
     if (running || line === "") return;
+    completion.close();
     const isSecret = /^(auth|hello\s.*\sauth)\s/i.test(line);
     if (!isSecret && line !== lines.at(-1)) lines.push(line);
     [position, input.value] = [lines.length, ""];
@@ -133,6 +126,7 @@ export function consoleView() {
   }
 
   function handleKey(event) {
+    if (completion.handleKey(event)) return event.preventDefault();
     const step = { ArrowUp: -1, ArrowDown: 1 }[event.key];
     if (event.key === "Escape" && running) {
       running.abort();
@@ -147,8 +141,11 @@ export function consoleView() {
   }
 
   return {
-    element: h("section.panel.console", { "aria-label": "Console" }, log,
+    element: h("section.panel.console", { "aria-label": "Console" }, log, completion.element,
       h("form", { onsubmit: submit }, prompt, input, cancel, h("button.primary", "Run"))),
-    open: () => input.focus(),
+    open() {
+      input.focus();
+      completion.load();
+    },
   };
 }

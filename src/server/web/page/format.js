@@ -16,6 +16,7 @@ export const rate = scaled(1000, ["", "k", "M", "G"]);
 export const size = scaled(1024, [" B", " KiB", " MiB", " GiB", " TiB", " PiB"]);
 export const micros = scaled(1000, [" µs", " ms", " s"]);
 export const percent = orDash((ratio) => `${Number((ratio * 100).toFixed(1))} %`);
+export const score = (value) => `${value}`.replace("Infinity", "inf");
 export const counted = (number, noun, plural = `${noun}s`) =>
   `${count(number)} ${number === 1 ? noun : plural}`;
 

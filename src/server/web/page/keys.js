@@ -1,10 +1,12 @@
-// The key browser: a search with SCAN on the left, and the value of one key on the right.
-import { parsePattern, parseShown } from "./bytes.js";
+// The key browser: a search as a list or a tree on the left, and the value of one key on the right.
+import { parsePattern, parseShown, show } from "./bytes.js";
 import { h, patch, replace } from "./dom.js";
 import { count, counted, duration } from "./format.js";
 import { choice, errorNote, keyAddress, keyName, muted, note, typeBadge } from "./parts.js";
 import { isError } from "./resp.js";
-import { queryAll, read, readAll } from "./server.js";
+import { probeKey, scanOnce } from "./scan.js";
+import { queryAll, readAll } from "./server.js";
+import { Tree } from "./tree.js";
 import { TYPES, valuePanel } from "./value.js";
 
 // Further databases are offered if they have keys.
@@ -13,16 +15,16 @@ const PAGE_KEYS = 100;
 // A search for a rare name stops after this many calls of SCAN, until the user continues it.
 const SCANS_MAX = 50;
 const SPARSE_COUNT = 1000;
-// Only a user who may read all keys is likely to have a pattern that matches this name.
-const PROBE_KEY = "\x00any key\x00";
+const SEPARATORS = [...":/.|_-"];
 
 // Returns { keys, cursor } with the next keys of a search.
-async function scan({ database, pattern, type, cursor, seen }, isCurrent) {
-  const options = [...(pattern ? ["MATCH", pattern] : []), ...(type ? ["TYPE", type] : [])];
+async function scan(search, isCurrent) {
+  const { pattern, type, seen } = search;
+  let { cursor } = search;
   const keys = new Set();
   for (let calls = 0; calls < SCANS_MAX && keys.size < PAGE_KEYS && isCurrent(); calls++) {
-    const isSparse = calls > 0 && options.length > 0 && keys.size < calls * PAGE_KEYS / 10;
-    const [next, found] = await read(database, "SCAN", cursor, "COUNT", isSparse ? SPARSE_COUNT : PAGE_KEYS, ...options);
+    const isSparse = calls > 0 && (pattern || type) && keys.size < calls * PAGE_KEYS / 10;
+    const [next, found] = await scanOnce(search, cursor, isSparse ? SPARSE_COUNT : PAGE_KEYS);
     for (const key of found) if (!seen.has(key)) keys.add(key);
     cursor = next;
     if (cursor === "0") break;
@@ -30,12 +32,11 @@ async function scan({ database, pattern, type, cursor, seen }, isCurrent) {
   return { keys: [...keys].sort(), cursor };
 }
 
-// Returns { key, type, ttl } for each key. SCAN also lists keys that the user may not read, and
-// each denial would be an entry of ACL LOG. So such a user gets only the names.
-async function describe(database, keys) {
-  const probes = await queryAll([["TYPE", PROBE_KEY], ["PTTL", PROBE_KEY]]);
+// Returns { key, type, ttl } for each key, or only the names if the user may not read all of them.
+async function describe(search, keys) {
+  const probes = await queryAll([["TYPE", probeKey(search)], ["PTTL", probeKey(search)]]);
   if (keys.length === 0 || probes.some(isError)) return keys.map((key) => ({ key }));
-  const values = await readAll(database, keys.flatMap((key) => [["TYPE", key], ["PTTL", key]]));
+  const values = await readAll(search.database, keys.flatMap((key) => [["TYPE", key], ["PTTL", key]]));
   return keys.map((key, index) => ({ key, type: values[2 * index], ttl: values[2 * index + 1] }))
     .filter(({ type }) => type !== "none");
 }
@@ -65,15 +66,20 @@ const keyItem = (database, { key, type, ttl }) =>
 
 export function keysView() {
   let search = null;
+  let tree = null; // null: the list is shown
   let address = null; // of the open key
 
   const database = choice("Database", DATABASES.map((number) => [number, number]), start);
   const type = choice("Type", [["", "All"], ...Object.keys(TYPES).map((name) => [name, name])], start);
+  const layout = choice("View", [["", "List"], ...SEPARATORS.map((mark) => [mark, `Tree by ${mark}`])], start);
   const pattern = h("input", { placeholder: "All keys, or for example user:*", autocapitalize: "off", spellcheck: "false" });
   const list = h("ul.keys", { onkeydown: moveFocus });
   const state = h("div", { role: "status" });
   const progress = muted();
   const more = h("button", { hidden: true, onclick: () => !search.isRunning && continueSearch() }, "Find more");
+  const listPanel = h("section.panel", { "aria-label": "Found keys" },
+    h("div.head", h("h2", "Keys"), progress, h("span.tools", more)), list, state);
+  const results = h("div");
   const detail = h("div", h("section.panel", note("Choose a key to see its value.")));
 
   async function start(event) {
@@ -83,10 +89,29 @@ export function keysView() {
     replace(list);
     replace(progress);
     more.hidden = true;
-    if (!(await continueSearch())) return;
+    tree?.stop();
+    tree = layout.control.value ? new Tree(search, layout.control.value, listPrefix) : null;
+    replace(results, tree?.element ?? listPanel);
+    if (!tree && !(await continueSearch())) return;
     const counts = await countKeys().catch(() => []);
     counts.forEach(([number, keys]) =>
       patch(optionOf(database.control, number), keys > 0 ? `${number} (${counted(keys, "key")})` : number));
+  }
+
+  function listPrefix(prefix) {
+    pattern.value = `${show(prefix).replace(/[*?[]/g, "\\$&")}*`;
+    layout.control.value = "";
+    start();
+  }
+
+  // Shows an edit in the list. The panel of the value reports a failure to read the key.
+  async function updateItem(number, key) {
+    const link = [...list.querySelectorAll("a")].find((item) => item.getAttribute("href") === keyAddress(number, key));
+    const rows = link && await describe(search, [key]).catch(() => null);
+    if (!rows || !link.isConnected) return;
+    if (rows.length === 0) search.seen.delete(key);
+    link.parentNode.replaceWith(...rows.map((row) => keyItem(number, row)));
+    drawProgress();
   }
 
   // Returns whether the search has succeeded and is still the current one.
@@ -96,7 +121,7 @@ export function keysView() {
     replace(state, note("Searching…"));
     try {
       const { keys, cursor } = await scan(own, () => own === search);
-      const rows = await describe(own.database, keys);
+      const rows = await describe(own, keys);
       if (own !== search) return false;
       own.cursor = cursor;
       for (const { key } of rows) own.seen.add(key);
@@ -144,7 +169,7 @@ export function keysView() {
       const key = parseShown(parameters.get("key"));
       address = keyAddress(number, key);
       optionOf(database.control, number).selected = true;
-      replace(detail, valuePanel(number, key));
+      replace(detail, valuePanel(number, key, () => updateItem(number, key)));
       detail.scrollIntoView({ block: "nearest" });
       markOpenKey();
     }
@@ -153,11 +178,9 @@ export function keysView() {
 
   return {
     element: h("div.stack",
-      h("form.toolbar", { onsubmit: start }, database, type, h("label.grow", "Pattern", pattern), h("button.primary", "Search")),
-      h("div.browser",
-        h("section.panel", { "aria-label": "Found keys" },
-          h("div.head", h("h2", "Keys"), progress, h("span.tools", more)), list, state),
-        detail)),
+      h("form.toolbar", { onsubmit: start }, database, type, layout, h("label.grow", "Pattern", pattern), h("button.primary", "Search")),
+      h("div.browser", results, detail)),
     open,
+    stop: () => tree?.stop(),
   };
 }

@@ -1,11 +1,12 @@
 // The frame of the page: login, navigation, shortcuts, and the loop that updates the visible view.
 //
-// A view is { element, refresh(), open(parameters), redraw() }; the functions are optional. It is
-// created when it is first opened, and keeps its state while it is hidden.
-import { clientsView, slowView } from "./activity.js";
+// A view is { element, refresh(), open(parameters), redraw(), stop() }; the functions are optional.
+// It is created when it is first opened, and keeps its state while it is hidden.
+import { clientsView } from "./activity.js";
 import { showProse } from "./bytes.js";
 import { chartsView } from "./charts.js";
 import { healthIfKnown, refreshHealth } from "./cluster.js";
+import { commandsView } from "./commands.js";
 import { consoleView } from "./console.js";
 import { h, patch } from "./dom.js";
 import { eventsView } from "./events.js";
@@ -16,7 +17,7 @@ import { nodesView } from "./nodes.js";
 import { overviewView, VERDICTS } from "./overview.js";
 import { status } from "./parts.js";
 import { queuesView } from "./queues.js";
-import { forgetDenials, RequestError, send, serverEvents, setLogin } from "./server.js";
+import { beginLogin, endLogin, forgetDenials, RequestError, resumeLogin, serverEvents } from "./server.js";
 
 const FAST_MS = 2000;
 const SLOW_MS = 5000;
@@ -26,7 +27,7 @@ const ROUTES = [
   { path: "charts", title: "Charts", create: chartsView, everyMs: SLOW_MS },
   { path: "events", title: "Events", create: eventsView, everyMs: SLOW_MS },
   { path: "hot", title: "Hot and big keys", create: hotView, everyMs: FAST_MS, group: "Workload" },
-  { path: "slow", title: "Slow commands", create: slowView, everyMs: SLOW_MS },
+  { path: "commands", title: "Commands", create: commandsView, everyMs: SLOW_MS },
   { path: "clients", title: "Clients", create: clientsView, everyMs: SLOW_MS },
   { path: "keys", title: "Keys", create: keysView, everyMs: SLOW_MS, group: "Data" },
   { path: "console", title: "Console", create: consoleView, everyMs: SLOW_MS },
@@ -36,7 +37,7 @@ const ROUTES = [
 const $ = (selector) => document.querySelector(selector);
 const views = new Map(); // route -> view
 let route = null;
-let user = null; // null: the requests have no login
+let user = resumeLogin(); // null: the requests have no login
 let isPaused = false;
 let updatedAt = null;
 let timer = 0;
@@ -115,7 +116,7 @@ function navigate() {
 
 function handleShortcut(event) {
   if (event.defaultPrevented || event.ctrlKey || event.metaKey || event.altKey) return;
-  if ($("#shell").hidden || $("#shortcuts").open) return;
+  if ($("#shell").hidden || $("dialog[open]")) return;
   if (event.target.matches("input, select")) {
     if (event.key === "Escape") $("main").focus({ preventScroll: true });
     return;
@@ -132,6 +133,8 @@ function handleShortcut(event) {
 
 function showLogin(message, canCancel = false) {
   round++;
+  $("dialog[open]")?.close();
+  for (const view of views.values()) view.stop?.();
   $("#shell").hidden = true;
   $("#login").hidden = false;
   $("#login-cancel").hidden = !canCancel;
@@ -149,16 +152,20 @@ function showShell() {
 }
 
 // Only a new page is certain to have nothing left of a user: no password, data or history.
-const logOut = () => location.reload();
+async function logOut() {
+  document.body.hidden = true;
+  await endLogin();
+  location.reload();
+}
 
 async function logIn(event) {
   event.preventDefault();
   const fields = $("#login").elements;
   const name = fields.user.value || "default";
-  setLogin(name, fields.password.value);
+  const password = fields.password.value;
   fields.password.value = "";
   try {
-    await send([["HELLO", 3]]); // Every user may execute HELLO.
+    await beginLogin(name, password);
   } catch (error) {
     const isWrong = error.message.startsWith("WRONGPASS");
     return showLogin(isWrong ? "The user or the password is wrong, or the user is disabled."
@@ -172,7 +179,8 @@ async function logIn(event) {
 
 function handleUnauthorized() {
   if (!$("#login").hidden) return;
-  showLogin(user === null ? "" : "The server no longer accepts your login.");
+  showLogin(user === null ? "" : "The server no longer accepts your login.", user !== null);
+  endLogin();
 }
 
 // ---- light and dark ----

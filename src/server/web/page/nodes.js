@@ -1,9 +1,11 @@
-// Nodes, shards, snapshots, the import and the backup: all from the reply to OBSERVE HEALTH.
+// Nodes, shards, snapshots, the import and the backup from OBSERVE HEALTH, and the resources of the
+// nodes from OBSERVE HISTORY.
 import { showProse } from "./bytes.js";
 import { health, STATE_TEXTS } from "./cluster.js";
 import { h, patch } from "./dom.js";
-import { capital, count, counted, dateTime, duration, rate, size } from "./format.js";
+import { capital, count, counted, dateTime, duration, percent, rate, size } from "./format.js";
 import { bar, facts, muted, note, Panel, status, table } from "./parts.js";
+import { history } from "./samples.js";
 
 // A follower under load always lacks the newest entries for a moment.
 const LAG_NOTABLE_MS = 1000;
@@ -31,6 +33,28 @@ export const nodeTable = (report) => table("Nodes", [
   { title: "Uptime", kind: "number", cell: ({ uptime_s }) => duration(uptime_s && uptime_s * 1000) },
   { title: "Version", cell: ({ version }) => version ?? "–" },
 ], report.nodes);
+
+const gauge = (ratio) => [percent(ratio), Number.isFinite(ratio) && bar(ratio)];
+const traffic = (title, name) =>
+  ({ title, kind: "number", cell: (row) => [size(row[name]), Number.isFinite(row[name]) && "/s"] });
+
+// The last sample of a node that does not answer would look current, so it is left out.
+const resourceTable = ({ nodes }) => table("Resources", [
+  { title: "Node", cell: ({ node }) => h("strong", node) },
+  { title: "Processor", kind: "number", cell: ({ cpu }) => percent(cpu) },
+  { title: "Event loop", kind: "number", cell: ({ loop_cpu }) => gauge(loop_cpu) },
+  { title: "Free disk", kind: "number", cell: ({ disk_free, disk_size }) =>
+    disk_size > 0 ? [size(disk_free), muted(` of ${size(disk_size)}`)] : "–" },
+  traffic("Disk reads", "disk_read_bytes_per_s"), traffic("Disk writes", "disk_written_bytes_per_s"),
+  traffic("From clients", "input_bytes_per_s"), traffic("To clients", "output_bytes_per_s"),
+  traffic("From nodes", "peer_input_bytes_per_s"), traffic("To nodes", "peer_output_bytes_per_s"),
+], nodes.map(({ node, state }) => ({ node, ...(state === "up" && history.at(history.end, node)[0]) })));
+
+async function fillResources(body) {
+  await history.update();
+  patch(body, resourceTable(health()));
+  return history.gaps;
+}
 
 function replica(shard, { node, state }) {
   if (shard.leader === node) return h("span.leader", "Leader");
@@ -105,8 +129,10 @@ export function nodesView() {
     ["Import", importFacts], ["Last backup", backupFacts]]
     .map(([title, draw]) => ({ panel: new Panel(title), draw }));
   const [nodes, shards, snapshots, ...small] = parts.map(({ panel }) => panel.element);
+  const resources = new Panel("Resources", { hint: "The last 5 seconds; 100 % of the processor is one core" });
   return {
-    element: h("div.stack", nodes, shards, snapshots, h("div.grid", small)),
-    refresh: () => Promise.all(parts.map(({ panel, draw }) => panel.load((body) => patch(body, draw(health()))))),
+    element: h("div.stack", nodes, resources.element, shards, snapshots, h("div.grid", small)),
+    refresh: () => Promise.all([resources.load(fillResources),
+      ...parts.map(({ panel, draw }) => panel.load((body) => patch(body, draw(health()))))]),
   };
 }

@@ -1,7 +1,8 @@
 // The value of one key, a page at a time.
 import { show, showProse, showStart, toHex } from "./bytes.js";
 import { h, replace } from "./dom.js";
-import { count, counted, dateTime, duration, size } from "./format.js";
+import { editColumn, keyButtons } from "./edits.js";
+import { count, counted, dateTime, duration, score, size } from "./format.js";
 import { choice, errorNote, facts, keyName, muted, note, table, typeBadge } from "./parts.js";
 import { isError, pairs } from "./resp.js";
 import { orThrow, read, readAll } from "./server.js";
@@ -21,8 +22,8 @@ function cell(bytes) {
 }
 
 const dataColumn = (title, index, kind = "wide") => ({ title, kind, cell: (row) => cell(row[index]) });
-const indexColumn = (title, first) => ({ title, kind: "number", cell: (row) => muted(first + row.at(-1)) });
-const numbered = (rows) => rows.map((row, index) => [...row, index]);
+const indexColumn = (title) => ({ title, kind: "number", cell: (row) => muted(row.at(-1)) });
+const numbered = (rows, first = 0) => rows.map((row, index) => [...row, first + index]);
 
 // ---- strings ----
 
@@ -58,19 +59,21 @@ async function stringPage(value, offset = 0) {
   return { content: stringContent(bytes, offset, value), next: end < value.length ? end : null };
 }
 
-async function listPage({ database, key, length, pageElements }, first = 0) {
+async function listPage(value, first = 0) {
+  const { database, key, length, pageElements } = value;
   const end = first + pageElements;
   const elements = await read(database, "LRANGE", key, first, end - 1);
-  const rows = numbered(elements.map((element) => [element]));
-  return { content: table("Elements", [indexColumn("Index", first), dataColumn("Element", 0)], rows),
+  const rows = numbered(elements.map((element) => [element]), first);
+  return { content: table("Elements", [indexColumn("Index"), dataColumn("Element", 0), editColumn(value)], rows),
     next: end < length ? end : null };
 }
 
-async function sortedSetPage({ database, key, length, pageElements }, first = 0) {
+async function sortedSetPage(value, first = 0) {
+  const { database, key, length, pageElements } = value;
   const end = first + pageElements;
-  const rows = numbered(await read(database, "ZRANGE", key, first, end - 1, "WITHSCORES"));
-  const score = { title: "Score", kind: "number", cell: (row) => `${row[1]}`.replace("Infinity", "inf") };
-  return { content: table("Members", [indexColumn("Rank", first), dataColumn("Member", 0), score], rows),
+  const rows = numbered(await read(database, "ZRANGE", key, first, end - 1, "WITHSCORES"), first);
+  const scores = { title: "Score", kind: "number", cell: (row) => score(row[1]) };
+  return { content: table("Members", [indexColumn("Rank"), dataColumn("Member", 0), scores, editColumn(value)], rows),
     next: end < length ? end : null };
 }
 
@@ -84,7 +87,7 @@ async function scanElements(command, { database, key, pageElements }, cursor) {
 
 async function setPage(value, cursor = "0") {
   const { elements, next } = await scanElements("SSCAN", value, cursor);
-  return { content: table("Members", [dataColumn("Member", 0)], elements.sort().map((member) => [member])), next };
+  return { content: table("Members", [dataColumn("Member", 0), editColumn(value)], elements.sort().map((member) => [member])), next };
 }
 
 async function hashPage(value, cursor = "0") {
@@ -97,16 +100,18 @@ async function hashPage(value, cursor = "0") {
   const columns = [dataColumn("Field", 0, "name"), dataColumn("Value", 1)];
   if (!isError(ttls) && ttls.some((ttl) => ttl >= 0))
     columns.push({ title: "TTL", kind: "number", cell: (row) => ttls[row.at(-1)] >= 0 && duration(ttls[row.at(-1)]) });
-  return { content: table("Fields", columns, numbered(rows)), next };
+  return { content: table("Fields", [...columns, editColumn(value)], numbered(rows)), next };
 }
 
-async function streamPage({ database, key, pageElements }, last = "+") {
+async function streamPage(value, last = "+") {
+  const { database, key, pageElements } = value;
   const entries = await read(database, "XREVRANGE", key, last, "-", "COUNT", pageElements + 1);
   const content = entries.length === 0 ? note("The stream has no entries.") : table("Entries", [
     { title: "Id, newest first", cell: ([id]) => h("span.data", id) },
     { title: "Time", cell: ([id]) => muted(dateTime(parseInt(id, 10))) },
     { title: "Fields", kind: "wide", cell: ([, fields]) =>
-      h("dl.fields", pairs(fields).map(([name, value]) => h("div", h("dt", cell(name)), h("dd", cell(value))))) },
+      h("dl.fields", pairs(fields).map(([name, bytes]) => h("div", h("dt", cell(name)), h("dd", cell(bytes))))) },
+    editColumn(value),
   ], entries.slice(0, pageElements));
   return { content, next: entries[pageElements]?.[0] ?? null };
 }
@@ -139,10 +144,11 @@ export const TYPES = {
   stream: { length: "XLEN", nouns: ["entry", "entries"], page: streamPage, extra: streamGroups },
 };
 
-// Returns an element with the first page, and with buttons if there are more.
-async function pager(value, fetchPage) {
-  const positions = [undefined]; // of the pages that were reached
-  let index = 0;
+// Returns an element with a page, and with buttons if there are more. It updates `place`, which has
+// the `positions` of the pages that were reached, and the `index` of the current one.
+async function pager(value, fetchPage, place) {
+  const { positions } = place;
+  let { index } = place;
   let isLoading = false;
   const content = h("div.page");
   const label = muted();
@@ -161,7 +167,7 @@ async function pager(value, fetchPage) {
       positions[wanted + 1] = null;
       replace(content, errorNote(error));
     }
-    [index, isLoading] = [wanted, false];
+    [index, place.index, isLoading] = [wanted, wanted, false];
     replace(label, `Page ${index + 1}`);
     // A button with the attribute `disabled` would lose the focus.
     previous.ariaDisabled = index === 0;
@@ -169,31 +175,45 @@ async function pager(value, fetchPage) {
     buttons.hidden = index === 0 && positions[1] === null;
   }
 
-  await go(0);
+  await go(index);
   return h("div", buttons, content);
 }
 
-async function describeValue(database, key) {
+async function describeValue(database, key, place, changed) {
   const type = await read(database, "TYPE", key);
   if (type === "none") return note("This key does not exist. It may have expired or been deleted.");
   if (!Object.hasOwn(TYPES, type)) return note(`This page cannot show the type ${type}. Use the console.`);
   const { length: lengthCommand, nouns, page, extra } = TYPES[type];
   const [length, ttl, bytes] = await readAll(database, [[lengthCommand, key], ["PTTL", key], ["MEMORY", "USAGE", key]]);
   const fitting = Number.isFinite(bytes) ? Math.floor(PAGE_SIZE * orThrow(length) / bytes) : PAGE_ELEMENTS_MAX;
-  const value = { database, key, length: orThrow(length), pageElements: Math.min(Math.max(fitting, 1), PAGE_ELEMENTS_MAX) };
+  const value = { database, key, type, noun: nouns[0], changed, length: orThrow(length),
+    pageElements: Math.min(Math.max(fitting, 1), PAGE_ELEMENTS_MAX) };
   return [
     facts([["Type", typeBadge(type)], ["Length", counted(length, ...nouns)], ["Size", size(bytes)],
       ["TTL", ttl === -1 ? "none" : duration(ttl < 0 ? null : ttl)], ["Database", database]]),
+    h("div.edits", keyButtons(value)),
     await extra?.(value).catch(errorNote),
-    await pager(value, page),
+    await pager(value, page, place),
   ];
 }
 
-export function valuePanel(database, key) {
-  const body = h("div", note("Loading…"));
-  const load = async () => replace(body, await describeValue(database, key).catch(errorNote));
+// After an edit, the panel remains on its page, and calls `onChange`.
+export function valuePanel(database, key, onChange) {
+  const body = h("div", { tabindex: -1 }, note("Loading…"));
+
+  async function load(place = { positions: [undefined], index: 0 }) {
+    async function changed() {
+      onChange();
+      body.inert = true; // Its buttons have the old value.
+      await load(place);
+      body.inert = false;
+      if (document.activeElement === document.body) body.focus({ preventScroll: true });
+    }
+    replace(body, await describeValue(database, key, place, changed).catch(errorNote));
+  }
+
   load();
   return h("section.panel.detail", { "aria-label": "Value" },
     h("div.head", h("h2.data", key === "" ? keyName(key) : showStart(key, 1024)),
-      h("span.tools", h("button", { onclick: load }, "Reload"))), body);
+      h("span.tools", h("button", { onclick: () => load() }, "Reload"))), body);
 }

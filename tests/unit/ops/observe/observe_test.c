@@ -38,21 +38,26 @@ static const struct command get = {.name = "get"}, container = {.name = "observe
 struct past {
     struct stats stats;
     struct histogram commits;
+    double user_s, system_s;
+    uint64_t sent;
     struct metrics *metrics;
     struct history *history;
     struct turn_time now;
     struct buf reply;
 };
 
-static const struct metric commit_rows[] = {
+static const struct metric past_rows[] = {
     {"commit_duration", METRIC_HISTOGRAM, UNIT_MICROSECONDS, METRIC_AT(struct past, commits), ""},
+    {"used_cpu_user", METRIC_COUNTER, UNIT_SECONDS, METRIC_AT(struct past, user_s), ""},
+    {"used_cpu_sys", METRIC_COUNTER, UNIT_SECONDS, METRIC_AT(struct past, system_s), ""},
+    {"total_net_repl_output_bytes", METRIC_COUNTER, UNIT_BYTES, METRIC_AT(struct past, sent), ""},
     {0},
 };
 
 static int open_past(void **state)
 {
     static const struct metric_table table = {.section = SECTION_STATS, .rows = stats_metric_rows};
-    static const struct metric_table commits = {.section = SECTION_SCRAPED, .rows = commit_rows};
+    static const struct metric_table commits = {.section = SECTION_SCRAPED, .rows = past_rows};
     struct past *p = *state = test_calloc(1, sizeof(*p));
     stats_init(&p->stats);
     p->metrics = metrics_new();
@@ -129,6 +134,19 @@ static void a_reset_of_the_statistics_gives_no_negative_rate(void **state)
     pass_ms(p, 5000);
     HAS(history_since(p, 0), "commands_per_s *2 ,20 ,1 ");
     HAS(history_since(p, 0), "latency_p50_us *2 ,3 ,9 ");
+}
+
+static void processor_time_is_in_cores_and_a_removed_link_makes_no_peak(void **state)
+{
+    struct past *p = *state;
+    p->user_s = 5;
+    p->system_s = 2.5;
+    p->sent = 5000;
+    pass_ms(p, 5000);
+    p->sent = 4000;
+    pass_ms(p, 5000);
+    HAS(history_since(p, 0), " cpu *2 ,1.5 ,0 ");
+    HAS(history_since(p, 0), "peer_output_bytes_per_s *2 ,1000 _ ");
 }
 
 static void commit(struct past *p, int count, uint64_t us)
@@ -284,6 +302,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         PAST_TEST(a_sample_describes_only_its_own_interval),
         PAST_TEST(a_reset_of_the_statistics_gives_no_negative_rate),
+        PAST_TEST(processor_time_is_in_cores_and_a_removed_link_makes_no_peak),
         PAST_TEST(commits_have_an_exact_mean_and_an_estimated_percentile),
         PAST_TEST(the_history_has_one_hour),
         PAST_TEST(the_times_rise_after_the_clock_was_set_back),
