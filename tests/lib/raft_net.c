@@ -38,7 +38,7 @@ static void clear_node(struct raft_net_node *node)
     raft_free(node->raft);
     drop_batches(node);
     node->raft = NULL;
-    node->promises_lost = node->rows_lost = false;
+    node->promises_lost = node->rows_lost = node->memory_lost = false;
     node->last = node->disk_last = node->commit_seen = 0;
     node->log[0] = node->disk[0] = (struct raft_net_entry){0};
     node->disk_hard = (struct raft_hard_state){0};
@@ -458,6 +458,7 @@ static struct raft *start_core(struct raft_net *net, uint32_t n)
         .membership = {node->disk_base.config_index, net->configs[node->disk_base.config]},
         .changes = changes,
         .rows_lost = node->rows_lost,
+        .memory_lost = node->memory_lost,
         .promises_lost = node->promises_lost,
     };
     restored.change_count = read_disk(net, node, terms, changes);

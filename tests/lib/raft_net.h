@@ -76,6 +76,7 @@ struct raft_net_node {
     raft_node id;
     bool promises_lost;
     bool rows_lost;
+    bool memory_lost;  /* for the next start, which takes the whole log as the journal */
     int32_t drift_ppm; /* how much faster this node's clock runs than the simulated time */
     uint64_t clock_base_us, clock_since_us;
     uint64_t wake_us; /* used by sim_raft */

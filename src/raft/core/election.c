@@ -153,7 +153,9 @@ void raft_start_election(struct raft *raft)
     raft_restart_election_timer(raft);
     if (raft->leader != 0 && !raft_leader_may_have_lease(raft))
         clear_known_leader(raft);
-    if (raft->memory.is_lost && is_voter_or_leaving(raft) && raft->hard.term < RAFT_TERM_MAX &&
+    /* A learner polls, too, because it may have missed its promotion. */
+    bool is_member = raft_peer_find(raft, raft->config.id) != NULL || is_voter_or_leaving(raft);
+    if (raft->memory.is_lost && is_member && raft->hard.term < RAFT_TERM_MAX &&
         !raft_leader_may_have_lease(raft)) {
         raft_begin_poll(raft);
         start_pre_vote(raft);
@@ -271,7 +273,7 @@ void raft_on_vote_answer(struct raft *raft, const struct raft_message *message)
         return;
     peer->has_granted = true;
     peer->has_lost_memory = message->vote_answer.memory_lost;
-    peer->has_other_voters = message->vote_answer.voters_hash != raft_voters_hash(raft);
+    peer->voters_difference = message->vote_answer.voters_hash ^ raft_voters_hash(raft);
     raft_count_votes(raft);
 }
 

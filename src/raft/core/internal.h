@@ -90,7 +90,8 @@ struct raft_peer {
     /* Used by a candidate. */
     bool vote_request_due;
     bool has_granted;
-    bool has_lost_memory, has_other_voters; /* from its answer to a poll */
+    bool has_lost_memory;       /* from its answer to a poll, like the next field */
+    uint64_t voters_difference; /* between its raft_voters_hash and that of this node, by XOR */
     /* Used by a leader. */
     enum raft_peer_state state;
     raft_index match; /* the peer has stored the leader's log up to here */

@@ -38,14 +38,18 @@ raft_index raft_diverged_last(const struct raft *raft)
 
 /* ---- polls ---- */
 
+static uint64_t hash_voter(raft_node id)
+{
+    struct prng mixer = prng_init(id);
+    return prng_next(&mixer);
+}
+
 uint64_t raft_voters_hash(const struct raft *raft)
 {
     const struct raft_members *members = &raft->membership.members;
     uint64_t hash = 0;
-    for (uint32_t i = 0; i < members->count; i++) {
-        struct prng mixer = prng_init(members->at[i].id);
-        hash ^= members->at[i].is_voter ? prng_next(&mixer) : 0;
-    }
+    for (uint32_t i = 0; i < members->count; i++)
+        hash ^= members->at[i].is_voter ? hash_voter(members->at[i].id) : 0;
     return hash;
 }
 
@@ -60,7 +64,7 @@ bool raft_agrees_to_poll(const struct raft *raft, const struct raft_vote *poll)
 static uint64_t has_confirmed_voters(const struct raft *raft, const struct raft_peer *peer)
 {
     (void)raft;
-    return peer->has_granted && (peer->has_lost_memory || !peer->has_other_voters);
+    return peer->has_granted && (peer->has_lost_memory || peer->voters_difference == 0);
 }
 
 static uint64_t has_agreed(const struct raft *raft, const struct raft_peer *peer)
@@ -69,9 +73,14 @@ static uint64_t has_agreed(const struct raft *raft, const struct raft_peer *peer
     return peer->has_granted;
 }
 
-static uint64_t has_agreed_with_memory(const struct raft *raft, const struct raft_peer *peer)
+/* A peer with one voter more or less may be in the middle of a change. It then needs another
+ * quorum, which may include this node. Only a leader could end that change. */
+static uint64_t can_elect_leader(const struct raft *raft, const struct raft_peer *peer)
 {
-    (void)raft;
+    for (uint32_t i = 0; i < raft->membership.members.count; i++) {
+        if (peer->voters_difference == hash_voter(raft->membership.members.at[i].id))
+            return false;
+    }
     return peer->has_granted && !peer->has_lost_memory;
 }
 
@@ -95,10 +104,10 @@ void raft_count_poll(struct raft *raft)
 void raft_begin_poll(struct raft *raft)
 {
     ASSERT(raft->memory.is_lost);
-    bool needs_silent_voters = raft->role == RAFT_PRE_CANDIDATE &&
-                               raft_find_quorum_value(raft, has_agreed, true) &&
-                               !raft_find_quorum_value(raft, has_agreed_with_memory, false);
-    if (!needs_silent_voters)
+    bool is_stuck = raft->role == RAFT_PRE_CANDIDATE &&
+                    raft_find_quorum_value(raft, has_agreed, true) &&
+                    !raft_find_quorum_value(raft, can_elect_leader, false);
+    if (!is_stuck)
         raft->memory.waiting_since_us = raft->now_us;
     raft->memory.poll_us = raft->now_us;
 }

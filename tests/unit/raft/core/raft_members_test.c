@@ -277,6 +277,46 @@ static void raft_restart_finds_the_newest_configuration_in_the_log(void **state)
     assert_int_equal(raft_base_index(raft_net_raft(net, 0)), last(net, 0));
 }
 
+/* The last node gets or loses its vote. `missing` and `restarted` have a bit for each node. */
+static void interrupt_change(void **state, uint32_t count, bool promotes, uint32_t missing,
+                             uint32_t restarted)
+{
+    struct raft_net *net = form_led(state, count, count - promotes);
+    if (promotes)
+        assert_int_equal(raft_net_change(net, 0, RAFT_ADD_LEARNER, count), RAFT_OK);
+    settle_well(net, 0);
+    assert_int_equal(raft_net_change(net, 0, promotes ? RAFT_PROMOTE : RAFT_DEMOTE, count),
+                     RAFT_OK);
+    settle_well(net, missing);
+    for (uint32_t n = 0; n < count; n++) {
+        raft_net_crash(net, n, UINT32_MAX);
+        net->nodes[n].memory_lost = restarted >> n & 1;
+        raft_net_start(net, n);
+    }
+    uint64_t wait_us = 10 * net->options.config.election_max_us;
+    for (uint64_t end_us = net->now_us + 3 * wait_us; net->now_us < end_us;) {
+        raft_net_run(net, net->options.config.heartbeat_us, 0);
+        for (uint32_t n = 0; n < count; n++) {
+            if (leads(net, n) || raft_needs_new_epoch(raft_net_raft(net, n), wait_us))
+                return;
+        }
+    }
+    fail_msg("%u nodes, promotes %d, missing %x, restarted %x", count, promotes, missing,
+             restarted);
+}
+
+static void raft_change_with_lost_memory_ends_with_a_leader_or_a_new_epoch(void **state)
+{
+    for (uint32_t count = 2; count <= 5; count++) {
+        for (uint32_t missing = 0; missing < 1u << count; missing += 2) {
+            for (uint32_t restarted = 1; restarted < 1u << count; restarted++) {
+                interrupt_change(state, count, true, missing, restarted);
+                interrupt_change(state, count, false, missing, restarted);
+            }
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -291,6 +331,7 @@ int main(void)
         TEST(raft_leader_that_removes_itself_leads_until_that_is_committed),
         TEST(raft_voter_removed_by_an_uncommitted_change_still_campaigns),
         TEST(raft_uncommitted_promotion_does_not_prevent_an_election),
+        TEST(raft_change_with_lost_memory_ends_with_a_leader_or_a_new_epoch),
         TEST(raft_removed_server_does_not_disturb),
         TEST(raft_changes_that_make_no_sense_are_refused),
         TEST(raft_takes_members_up_to_the_maximum),
