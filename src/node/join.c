@@ -79,6 +79,8 @@ bool node_join_cluster(struct node *node, struct buf *error)
         .hash_secret = node->options.hash_secret,
         .allowed_version = version_plan_allowed((uint16_t)node->config->cluster_version_max),
     };
+    if (node->config->join[0] != 0 && node->config->node_max_file[0] != 0)
+        options.node_max_file = node->config->node_max_file;
     ports_set_start_phase(node->ports, FORMATION_WAITING_TEXT);
     formation_begin_waiting(&wait, &options, &listed);
     return wait_for_cluster(node, &wait, error);

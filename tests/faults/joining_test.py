@@ -114,6 +114,17 @@ def test_a_founder_without_its_disk_founds_nothing_while_a_seed_has_a_cluster():
         assert "this is the node itself" in founder.log() and "founded" not in founder.log()
 
 
+def test_a_single_founder_waits_while_the_file_allows_other_members(tmp_path):
+    limit = tmp_path / "limit"
+    limit.write_text("3\n")
+    with Cluster(1, count=2, start=False) as cluster:
+        founder = cluster.make(1, [1], join=seeds(cluster, 2), node_max_file=limit)
+        founder.start(wait=False)
+        wait_for(lambda: founder.log().count("allows other members") == 2, SECONDS)
+        limit.write_text("1\n")
+        wait_for_voters(cluster, 1)
+
+
 def test_a_node_with_another_secret_or_other_shards_does_not_join_and_logs_why():
     with Cluster(1, count=3) as cluster:
         join(cluster, 2, 1, cluster_secret="another")

@@ -20,6 +20,17 @@ spec:
   selector: {{- include "quoin.nodeLabels" . | nindent 4 }}
   ports:
     - {name: redis, port: 6379, targetPort: redis}
+---
+# A login to the page is valid at one node.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "quoin.name" . }}-http
+  labels: {{- include "quoin.labels" . | nindent 4 }}
+spec:
+  sessionAffinity: ClientIP
+  selector: {{- include "quoin.nodeLabels" . | nindent 4 }}
+  ports:
     - {name: http, port: 6390, targetPort: http}
 {{- if .Values.sentinel.enabled }}
 ---

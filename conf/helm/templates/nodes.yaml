@@ -46,27 +46,6 @@ spec:
           maxSkew: 1
           labelSelector: *nodes
       initContainers:
-        {{- with .Values.restore.from }}
-        - name: restore {{- include "quoin.container" $ | nindent 10 }}
-          command: [
-            quoin-admin, first-start, {{ quote . }}, --dir, /var/lib/quoin, --force,
-            {{- with $.Values.restore.time }} --time, {{ quote . }},{{ end }}
-            {{- with get $.Values.config "key-group" }}
-            --key-group, {{ join " " . | quote }},
-            {{- end }}
-            --node, $(NODE), --founders, "{{ include "quoin.founders" $ }}",
-            --shards, "{{ $.Values.shards }}",
-            --ready, "{{ $scheme }}://{{ include "quoin.host" $ }}:6390/ready"]
-          env:
-            - {{- include "quoin.nodeVariable" . | nindent 14 }}
-          {{- with $.Values.restore.secret }}
-          # A pod must still start when this Secret has been deleted.
-          envFrom: [secretRef: {name: {{ quote . }}, optional: true}]
-          {{- end }}
-          resources: {{ toJson $.Values.resources }}
-          volumeMounts:
-            - {name: data, mountPath: /var/lib/quoin}
-        {{- end }}
         - name: replicas {{- include "quoin.container" . | nindent 10 }}
           restartPolicy: Always  # It runs until the node has stopped.
           command: [
@@ -78,6 +57,28 @@ spec:
           volumeMounts:
             - {name: account, mountPath: /run/account, readOnly: true}
             - {name: replicas, mountPath: /run/quoin}
+        {{- with .Values.restore.from }}
+        - name: restore {{- include "quoin.container" $ | nindent 10 }}
+          command: [
+            quoin-admin, first-start, {{ quote . }}, --dir, /var/lib/quoin, --force,
+            {{- with $.Values.restore.time }} --time, {{ quote . }},{{ end }}
+            {{- with get $.Values.config "key-group" }}
+            --key-group, {{ join " " . | quote }},
+            {{- end }}
+            --node, $(NODE), --replicas, /run/quoin/replicas,
+            --shards, "{{ $.Values.shards }}",
+            --ready, "{{ $scheme }}://{{ include "quoin.host" $ }}:6390/ready"]
+          env:
+            - {{- include "quoin.nodeVariable" . | nindent 14 }}
+          {{- with $.Values.restore.secret }}
+          # A pod must still start when this Secret has been deleted.
+          envFrom: [secretRef: {name: {{ quote . }}, optional: true}]
+          {{- end }}
+          resources: {{ toJson $.Values.resources }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/quoin}
+            - {name: replicas, mountPath: /run/quoin, readOnly: true}
+        {{- end }}
       containers:
         - name: quoin {{- include "quoin.container" . | nindent 10 }}
           command: [

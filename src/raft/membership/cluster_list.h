@@ -9,6 +9,7 @@
 #pragma once
 
 #include "base/codec/members.h"
+#include "base/os/disk.h"
 
 enum { CLUSTER_PEER_PORT_OFFSET = 10000 };
 
@@ -24,3 +25,11 @@ MUST_USE bool cluster_address_parse(struct bytes text, struct member *out);
 MUST_USE bool cluster_seeds_parse(const char *text, struct members *out, struct buf *error);
 
 bool cluster_host_is_loopback(const char *host);
+
+/* Returns the number in a node-max-file, or 0. Sets *problem to a static text if the file is
+ * unreadable or invalid, and leaves it unchanged otherwise. Blocks. */
+uint64_t cluster_list_read_node_max(struct disk *disk, const char *path, const char **problem);
+
+/* Returns how many nodes must lack a cluster before they found one: three, unless the node-max-file
+ * allows fewer. A cluster that has grown from one node must survive the loss of its disk. */
+uint32_t cluster_list_founders_min(struct disk *disk, const char *path);

@@ -3,6 +3,7 @@
 #include "base/codec/fields.h"
 #include "base/util/prng.h"
 #include "base/util/steps.h"
+#include "raft/membership/cluster_list.h"
 #include "raft/membership/links.h"
 
 typedef unsigned long long ull;
@@ -248,11 +249,18 @@ static bool handle_inputs(struct formation_wait *wait, struct buf *error)
 
 /* ---- founding ---- */
 
+static bool has_too_few_founders(const struct formation_wait *wait)
+{
+    const struct formation_options *options = &wait->options;
+    return options->node_max_file != NULL &&
+           wait->listed.count < cluster_list_founders_min(options->disk, options->node_max_file);
+}
+
 bool formation_may_found_cluster(const struct formation_wait *wait)
 {
     uint64_t self = wait->options.identity->node_id;
     if (wait->options.identity->cluster_id != 0 || wait->listed.at[0].node != self ||
-        peers_may_seeds_have_cluster(wait->options.peers))
+        peers_may_seeds_have_cluster(wait->options.peers) || has_too_few_founders(wait))
         return false;
     for (uint32_t i = 0; i < wait->listed.count; i++) {
         const struct formation_node *node = &wait->nodes[i];
@@ -342,6 +350,11 @@ static void log_listed_nodes(struct formation_wait *wait, uint64_t boot_us)
               "Waiting for a cluster. A former member rejoins as soon as a majority runs "
               "without it; if that majority is lost, see conf/guide/recovery.md");
     log_seeds(wait);
+    if (wait->listed.at[0].node == options->identity->node_id && has_too_few_founders(wait))
+        log_write(
+            options->log, LOG_LEVEL_NOTICE,
+            "Waiting for a cluster. The node-max-file allows other members, which may have the "
+            "data. To found a new cluster, list them in the directive cluster");
     for (uint32_t i = 0; i < wait->listed.count; i++) {
         const struct member *member = &wait->listed.at[i];
         struct peers_status status;

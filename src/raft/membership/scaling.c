@@ -4,28 +4,24 @@
  *
  * The leader of shard 0 derives each step from its file, and from the handshakes that the
  * applicants repeat. So another leader continues at any point. */
-#include "base/util/number.h"
+#include "raft/membership/cluster_list.h"
 #include "raft/membership/internal.h"
 
 typedef unsigned long long ull;
 
-/* Returns 0 unless the file has a whole line, because its writer may not have finished. */
 static uint64_t read_node_max(const struct membership *membership)
 {
     const struct membership_options *options = &membership->options;
-    if (options->node_max_file == NULL)
-        return 0;
-    struct buf text = {0};
-    uint64_t node_max = 0;
-    enum disk_err err = disk_read_file(options->disk, options->node_max_file, &text);
-    bool is_valid = err == DISK_OK && text.size > 0 && text.data[text.size - 1] == '\n' &&
-                    number_parse_u64(bytes_of(text.data, text.size - 1), &node_max);
-    if (!is_valid && err != DISK_ABSENT && (err != DISK_OK || text.size > 0))
+    const char *problem = NULL;
+    uint64_t node_max =
+        options->node_max_file == NULL
+            ? 0
+            : cluster_list_read_node_max(options->disk, options->node_max_file, &problem);
+    if (problem != NULL)
         log_write_limited(options->log, membership->now_us, LOG_LEVEL_WARNING,
                           "Membership: node-max-file %s is ignored: %s", options->node_max_file,
-                          err != DISK_OK ? disk_err_text(err) : "expected one line with a number");
-    buf_free(&text);
-    return is_valid ? node_max : 0;
+                          problem);
+    return node_max;
 }
 
 static bool is_voter_of(const struct membership *membership, uint32_t id)

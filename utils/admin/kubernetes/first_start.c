@@ -5,10 +5,12 @@
 
 #include "../backup/commands.h"
 #include "../s3/fetch.h"
+#include "base/os/disk_read_only.h"
 #include "base/os/path.h"
 #include "base/util/mem.h"
 #include "commands.h"
 #include "ops/repair/restoring.h"
+#include "raft/membership/cluster_list.h"
 #include "raft/membership/formation.h"
 
 enum { TIMEOUT_S = 3, ROUNDS_PER_NOTE = 10 };
@@ -39,8 +41,10 @@ static enum cluster_found probe_node(const char *url, bool is_founder)
     return is_ready ? CLUSTER_PRESENT : has_no_cluster ? CLUSTER_ABSENT : CLUSTER_UNKNOWN;
 }
 
-static enum cluster_found probe_other_nodes(const struct tool *tool, uint64_t founders, bool notes)
+static enum cluster_found probe_other_nodes(const struct tool *tool, bool notes)
 {
+    uint32_t founders =
+        cluster_list_founders_min(disk_read_only(), tool_option(tool, "--replicas"));
     const char *pattern = tool_option(tool, "--ready"), *mark = strchr(pattern, '*');
     enum cluster_found result = CLUSTER_ABSENT;
     for (unsigned node = 2; node <= MEMBERS_MAX && result != CLUSTER_PRESENT; node++) {
@@ -58,9 +62,8 @@ static enum cluster_found probe_other_nodes(const struct tool *tool, uint64_t fo
 static enum tool_exit run(struct tool *tool)
 {
     const char *dir = tool_option(tool, "--dir");
-    uint64_t node = 0, founders = 0;
-    if (!tool_number_option(tool, "--node", 1, INT32_MAX, &node) ||
-        !tool_number_option(tool, "--founders", 1, MEMBERS_MAX, &founders))
+    uint64_t node = 0;
+    if (!tool_number_option(tool, "--node", 1, INT32_MAX, &node))
         return TOOL_UNABLE;
     if (strchr(tool_option(tool, "--ready"), '*') == NULL)
         return tool_fail(tool, TOOL_UNABLE, "--ready needs a * for the number of the node");
@@ -68,8 +71,7 @@ static enum tool_exit run(struct tool *tool)
         return TOOL_OK;
     enum cluster_found found;
     for (unsigned round = 0;
-         (found = probe_other_nodes(tool, founders, round % ROUNDS_PER_NOTE == 0)) ==
-         CLUSTER_UNKNOWN;
+         (found = probe_other_nodes(tool, round % ROUNDS_PER_NOTE == 0)) == CLUSTER_UNKNOWN;
          round++)
         (void)sleep(1);
     if (found == CLUSTER_ABSENT)
@@ -81,7 +83,7 @@ static enum tool_exit run(struct tool *tool)
 static const struct tool_option options[] = {
     {"--dir", "DIR", "the data directory", true},
     {"--node", "N", "the number of this node", true},
-    {"--founders", "N", "the nodes up to this number must answer", true},
+    {"--replicas", "FILE", "the node-max-file; so many nodes must answer, up to three", true},
     {"--ready", "URL", "/ready of the other nodes, with * for their numbers", true},
     {"--time", "TIME", "as for restore", false},
     {"--shards", "N", "as for restore", false},
