@@ -547,6 +547,34 @@ def test_a_backup_that_is_killed_at_any_step_spoils_no_earlier_one():
         restores_to(dest, content(server))
 
 
+@pytest.mark.parametrize("obstacle", [None, "damage", "deletion", "no archive"])
+def test_an_interrupted_base_is_resumed_with_the_changes_since_then(obstacle):
+    with Server(shards=2) as server, server.client() as client, destination() as dest:
+        write(server, 1)
+        for index in range(40):
+            ask(client, ("SET", f"large{index}", f"{index:04}" * (1 << 18)), "OK")
+        for step in range(5, 100, 2):
+            assert killed_at(step, "backup", "-u", url(server), dest)
+            if len(files_of(dest)) > 1:
+                break
+        admin("verify", dest, code=1)
+        first, before = files_of(dest)[0], read_file(files_of(dest)[0])
+        write(server, 2)
+        client("DEL", *(f"large{index}" for index in range(0, 40, 3)))
+        if obstacle == "damage":
+            flip(first, 100)
+        elif obstacle == "deletion":
+            os.remove(first)
+        elif obstacle:
+            ask(client, "CONFIG SET archive-keep 0", "OK")
+        done = admin("backup", "-u", url(server), dest, code=0)
+        same(["resuming" in done.stderr, read_file(first) == before], [not obstacle] * 2)
+        restores_to(dest, content(server))
+        write(server, 3)
+        same(backup(server, dest)["is_full"], obstacle == "no archive")
+        restores_to(dest, content(server))
+
+
 def test_a_restore_that_is_killed_at_any_step_is_never_taken_for_complete():
     with Server() as server, destination() as dest:
         write(server, 1, 10)
@@ -598,7 +626,7 @@ def test_a_server_that_is_killed_during_backups_loses_nothing_of_them():
         restores_to(dest, content(server))
 
 
-def test_a_base_is_taken_again_if_its_node_receives_a_snapshot_in_the_middle():
+def test_a_base_is_completed_if_its_node_receives_a_snapshot_in_the_middle():
     """The tool hangs in the sync of the first file of the base, which has 16 of its 20 MiB."""
     with Cluster(3, has_links=True, flush_age_ms=20, log_tail=0) as cluster, destination() as dest:
         leader = cluster.leader()
@@ -762,6 +790,7 @@ def test_the_commands_refuse_a_wrong_order_and_free_the_cut_of_a_lost_client(r, 
         ask(r, "BACKUP BEGIN", E("TRYAGAIN this node serves 4 backups already"))
         asks(clients[0], ("BACKUP READ", E("ERR there is nothing to read…")),
              ("BACKUP LOG 0", E("ERR a log index…")), ("BACKUP LOG 1 1", E("ERR one index…")),
+             ("BACKUP BASE 0", E("ERR syntax…")), ("BACKUP BASE 1 K", E("ERR no such shard")),
              ("BACKUP LOG 99999999", "OK"), ("BACKUP READ", None), ("BACKUP BASE", "OK"),
              ("BACKUP LOG 1", E("ERR the base is the last…")), ("BACKUP END x", E("ERR syntax…")))
         clients[0].send("BACKUP", "READ")

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/codec/rows.h"
 #include "base/util/endian.h"
 #include "base/util/mem.h"
 #include "commands/core/call.h"
@@ -223,7 +224,15 @@ static void base_command(struct call *c)
         call_error(c, "ERR the cut was taken with NOROWS");
         return;
     }
-    backup_export_open_base(export);
+    if (c->argc != 2 && (c->argc != 4 || c->argv[3].size > ROWS_KEY_MAX)) {
+        call_error(c, "ERR syntax error");
+        return;
+    }
+    uint32_t count = ((const struct backups *)call_context(c))->cluster->replicas->shard_count;
+    int64_t shard = 0;
+    if (c->argc == 4 && !call_parse_int_range(c, 2, 0, count - 1, &shard, "ERR no such shard"))
+        return;
+    backup_export_open_base(export, (uint32_t)shard, c->argc == 4 ? c->argv[3] : (struct bytes){0});
     reply_ok(&c->reply);
 }
 
@@ -287,8 +296,8 @@ static void help_command(struct call *c)
         "    costs less, but allows only LOG.",
         "LOG <index> [<index> ...]",
         "    Open the stream of the log entries of each shard, from its index up to the cut.",
-        "BASE",
-        "    Open the stream of all rows of the cut.",
+        "BASE [<shard> <row>]",
+        "    Open the stream of all rows of the cut, or of those from this one on.",
         "READ",
         "    Return the next part of the stream, or null at its end.",
         "END [STORED]",
@@ -305,8 +314,8 @@ static void help_command(struct call *c)
 #define FLAGS (CMD_ADMIN | CMD_NOSCRIPT | CMD_NO_MULTI)
 
 static const struct command subcommands[] = {
-    {ROW("base", 2, base_command), .flags = FLAGS, .complexity = "O(1)",
-     .summary = "Opens the stream of all rows of the cut."},
+    {ROW("base", -2, base_command), .syntax = "[shard:integer row]", .flags = FLAGS,
+     .complexity = "O(1)", .summary = "Opens the stream of all rows of the cut."},
     {ROW("begin", -2, begin_command), .syntax = "[NOROWS]", .flags = FLAGS,
      .complexity = "O(N) where N is the number of shards",
      .summary = "Takes a cut of all shards for a backup."},

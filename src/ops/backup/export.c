@@ -31,6 +31,7 @@ struct backup_export {
     struct buf out;   /* frames that are produced */
     size_t sent_size; /* the part of `out` that the client has */
     struct row_cursor *cursor;
+    struct buf first_key; /* of the next cursor */
     bool has_source_failed;
 
     struct job job;
@@ -76,6 +77,7 @@ void backup_export_free(struct backup_export *export)
     reset_stream(export, STREAM_NONE);
     row_cursor_free(export->cursor);
     cut_free(export->cut);
+    buf_free(&export->first_key);
     mem_free(export->last_indexes);
     mem_free(export->next_indexes);
     mem_free(export);
@@ -207,7 +209,8 @@ static void read_rows(struct job *job)
     enum row_step step = ROW_STEP_ROW;
     if (export->cursor == NULL) {
         export->cursor = row_cursor_new(cut_sources(export->cut)[export->shard]);
-        row_cursor_seek(export->cursor, (struct bytes){0}, BYTES_LITERAL("T"));
+        row_cursor_seek(export->cursor, buf_bytes(&export->first_key), BYTES_LITERAL("T"));
+        buf_clear(&export->first_key);
     }
     backup_frame_append(&export->out, &frame);
     while (export->out.size < PART_SIZE &&
@@ -302,9 +305,12 @@ void backup_export_open_log(struct backup_export *export, const uint64_t *first_
            export->cluster->replicas->shard_count * sizeof(*first_indexes));
 }
 
-void backup_export_open_base(struct backup_export *export)
+void backup_export_open_base(struct backup_export *export, uint32_t shard, struct bytes first_key)
 {
+    ASSERT(shard < export->cluster->replicas->shard_count);
     reset_stream(export, STREAM_BASE);
+    export->shard = shard;
+    buf_append(&export->first_key, first_key);
 }
 
 void backup_export_reply_part(struct backup_export *export, struct reply *reply)

@@ -44,7 +44,8 @@ bool backup_export_has_opened_base(const struct backup_export *export);
 /* Both end the previous stream. `first_indexes` has an index above 0 for each shard, and is copied.
  * REQUIRES: !backup_export_has_opened_base, and for the base backup_export_has_rows. */
 void backup_export_open_log(struct backup_export *export, const uint64_t *first_indexes);
-void backup_export_open_base(struct backup_export *export);
+/* The base begins with this row of this shard, or the next one. The key is copied. */
+void backup_export_open_base(struct backup_export *export, uint32_t shard, struct bytes first_key);
 
 /* Replies with the next part of the stream, or with null at its end. REQUIRES: a stream is open,
  * and the last call was a poll that has returned READY. */

@@ -56,11 +56,12 @@ static bool parse_slot_rules(struct parser *parser, const char *before, struct s
     return slot_rules_decode(text, rules);
 }
 
-static bool parse_chain(struct parser *parser, struct backup_manifest *manifest)
+static bool parse_chain(struct parser *parser, const char *before,
+                        const struct backup_manifest *manifest, struct backup_chain *out)
 {
     struct backup_chain chain;
     size_t count = manifest->chain_count;
-    chain.number = read_number(parser, "\nchain ");
+    chain.number = read_number(parser, before);
     chain.from_us = read_number(parser, " from ");
     chain.until_us = read_number(parser, " until ");
     chain.base_file_count = read_number(parser, " base-files ");
@@ -76,8 +77,22 @@ static bool parse_chain(struct parser *parser, struct backup_manifest *manifest)
         chain.from_us == 0 || chain.from_us > chain.until_us || chain.until_us > INT64_MAX ||
         chain.base_file_count > chain.file_count || chain.file_count > BACKUP_NUMBER_MAX)
         return false;
-    backup_manifest_add_chain(manifest, &chain);
+    *out = chain;
     return true;
+}
+
+/* Returns the number of shards, or 0 after a mistake. */
+static uint64_t parse_positions(struct parser *parser, struct backup_position *positions)
+{
+    uint64_t count = 0;
+    for (; continues_with(parser, "\nshard ") && count < BACKUP_SHARDS_MAX; count++) {
+        if (read_number(parser, "\nshard ") != count)
+            return 0;
+        positions[count].index = read_number(parser, " index ");
+        positions[count].term = read_number(parser, " term ");
+        positions[count].stamp_us = read_number(parser, " stamp ");
+    }
+    return count;
 }
 
 static bool parse_body(struct parser *parser, uint64_t *row_format,
@@ -93,17 +108,17 @@ static bool parse_body(struct parser *parser, uint64_t *row_format,
         manifest->run = read_number(parser, "\nrun ");
     for (size_t i = 0; i < BACKUP_FORMER_MAX && continues_with(parser, "\nformer "); i++)
         manifest->former_ids[i] = read_number(parser, "\nformer ");
-    while (continues_with(parser, "\nshard ") && manifest->shard_count < BACKUP_SHARDS_MAX) {
-        struct backup_position *position = &manifest->positions[manifest->shard_count];
-        if (read_number(parser, "\nshard ") != manifest->shard_count++)
+    manifest->shard_count = parse_positions(parser, manifest->positions);
+    for (struct backup_chain chain; continues_with(parser, "\nchain ");) {
+        if (!parse_chain(parser, "\nchain ", manifest, &chain))
             return false;
-        position->index = read_number(parser, " index ");
-        position->term = read_number(parser, " term ");
-        position->stamp_us = read_number(parser, " stamp ");
+        backup_manifest_add_chain(manifest, &chain);
     }
-    while (continues_with(parser, "\nchain "))
-        if (!parse_chain(parser, manifest))
-            return false;
+    struct backup_draft *draft = &manifest->draft;
+    if (continues_with(parser, "\ndraft ") &&
+        (!parse_chain(parser, "\ndraft ", manifest, &draft->chain) ||
+         parse_positions(parser, draft->positions) != draft->chain.shard_count))
+        return false;
     return !parser->has_failed && bytes_equal(parser->rest, BYTES_LITERAL("\n")) &&
            manifest->shard_count > 0;
 }
@@ -180,6 +195,26 @@ enum backup_err backup_manifest_read(struct backup_storage storage, const char *
     return err;
 }
 
+static void append_positions(struct buf *text, const struct backup_position *positions,
+                             uint64_t count)
+{
+    for (uint64_t shard = 0; shard < count; shard++)
+        buf_printf(text, "shard %" PRIu64 " index %" PRIu64 " term %" PRIu64 " stamp %" PRIu64 "\n",
+                   shard, positions[shard].index, positions[shard].term, positions[shard].stamp_us);
+}
+
+static void append_chain(struct buf *text, const char *word, const struct backup_chain *chain)
+{
+    buf_printf(text,
+               "%s %" PRIu64 " from %" PRIu64 " until %" PRIu64 " base-files %" PRIu64
+               " files %" PRIu64 " size %" PRIu64 " sum %" PRIu64 " cluster %" PRIu64
+               " shards %" PRIu64 " slots ",
+               word, chain->number, chain->from_us, chain->until_us, chain->base_file_count,
+               chain->file_count, chain->size, chain->sum, chain->cluster_id, chain->shard_count);
+    slot_rules_append(text, &chain->slot_rules);
+    buf_append_string(text, "\n");
+}
+
 static void append_text(struct buf *text, const struct backup_manifest *manifest)
 {
     buf_printf(text, "quoin-backup %d\ncluster %" PRIu64 "\nrows %d\nversion %u\nslots ",
@@ -190,22 +225,12 @@ static void append_text(struct buf *text, const struct backup_manifest *manifest
         buf_printf(text, "run %" PRIu64 "\n", manifest->run);
     for (size_t i = 0; i < BACKUP_FORMER_MAX && manifest->former_ids[i] != 0; i++)
         buf_printf(text, "former %" PRIu64 "\n", manifest->former_ids[i]);
-    for (uint64_t shard = 0; shard < manifest->shard_count; shard++) {
-        const struct backup_position *position = &manifest->positions[shard];
-        buf_printf(text, "shard %" PRIu64 " index %" PRIu64 " term %" PRIu64 " stamp %" PRIu64 "\n",
-                   shard, position->index, position->term, position->stamp_us);
-    }
-    for (size_t i = 0; i < manifest->chain_count; i++) {
-        const struct backup_chain *chain = &manifest->chains[i];
-        buf_printf(text,
-                   "chain %" PRIu64 " from %" PRIu64 " until %" PRIu64 " base-files %" PRIu64
-                   " files %" PRIu64 " size %" PRIu64 " sum %" PRIu64 " cluster %" PRIu64
-                   " shards %" PRIu64 " slots ",
-                   chain->number, chain->from_us, chain->until_us, chain->base_file_count,
-                   chain->file_count, chain->size, chain->sum, chain->cluster_id,
-                   chain->shard_count);
-        slot_rules_append(text, &chain->slot_rules);
-        buf_append_string(text, "\n");
+    append_positions(text, manifest->positions, manifest->shard_count);
+    for (size_t i = 0; i < manifest->chain_count; i++)
+        append_chain(text, "chain", &manifest->chains[i]);
+    if (manifest->draft.chain.number != 0) {
+        append_chain(text, "draft", &manifest->draft.chain);
+        append_positions(text, manifest->draft.positions, manifest->draft.chain.shard_count);
     }
     buf_printf(text, "sum %" PRIu64 "\n", hash_bytes(buf_bytes(text), 0));
 }

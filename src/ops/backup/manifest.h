@@ -36,6 +36,13 @@ struct backup_position {
     uint64_t stamp_us; /* 0: the entry has no time */
 };
 
+/* A base that is not complete. Its files have the rows up to the last one in its last file, as they
+ * were at these positions. */
+struct backup_draft {
+    struct backup_chain chain; /* number 0: there is no draft */
+    struct backup_position positions[BACKUP_SHARDS_MAX];
+};
+
 /* A zeroed struct is the manifest of a directory without a backup. The cluster is that of the
  * newest or the next chain. */
 struct backup_manifest {
@@ -48,6 +55,7 @@ struct backup_manifest {
     struct backup_position positions[BACKUP_SHARDS_MAX];
     struct backup_chain *chains; /* oldest first; freed by backup_manifest_fini */
     size_t chain_count;
+    struct backup_draft draft; /* of the next chain */
 };
 
 enum backup_err {

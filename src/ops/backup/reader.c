@@ -49,7 +49,7 @@ static const char *check_sections(struct backup_reader *reader)
         if (!backup_section_next(&rest, &section) || section.shard >= reader->chain->shard_count)
             return "has an invalid section";
         if (section.stamp_us < reader->stamps_us[section.shard] ||
-            (is_base ? section.stamp_us != reader->chain->from_us
+            (is_base ? section.stamp_us > reader->chain->from_us
                      : section.stamp_us < reader->chain->from_us))
             return "has a section with a wrong time";
         reader->stamps_us[section.shard] = section.stamp_us;

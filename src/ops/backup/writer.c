@@ -8,7 +8,8 @@
 void backup_writer_init(struct backup_writer *writer, struct backup_storage storage,
                         const char *dir, struct backup_manifest *manifest)
 {
-    *writer = (struct backup_writer){.storage = storage, .dir = dir, .manifest = manifest};
+    *writer = (struct backup_writer){
+        .storage = storage, .dir = dir, .manifest = manifest, .content_size = BACKUP_CONTENT_SIZE};
 }
 
 void backup_writer_fini(struct backup_writer *writer)
@@ -27,7 +28,17 @@ enum backup_err backup_writer_begin_chain(struct backup_writer *writer, uint64_t
                    writer->dir);
         return BACKUP_DISK;
     }
-    writer->chain = (struct backup_chain){.number = number, .from_us = from_us};
+    struct backup_manifest *manifest = writer->manifest;
+    bool had_draft = manifest->draft.chain.number != 0; /* Its files will be replaced. */
+    manifest->draft.chain.number = 0;
+    if (had_draft &&
+        backup_manifest_write(writer->storage, writer->dir, manifest, error) != BACKUP_OK)
+        return BACKUP_DISK;
+    writer->chain = (struct backup_chain){.number = number,
+                                          .from_us = from_us,
+                                          .cluster_id = manifest->cluster_id,
+                                          .shard_count = manifest->shard_count,
+                                          .slot_rules = manifest->slot_rules};
     writer->is_new_chain = true;
     buf_clear(&writer->content);
     struct buf path_text = {0};
@@ -45,6 +56,37 @@ void backup_writer_continue_chain(struct backup_writer *writer)
     writer->chain = writer->manifest->chains[writer->manifest->chain_count - 1];
     writer->is_new_chain = false;
     buf_clear(&writer->content);
+}
+
+enum backup_err backup_writer_resume_draft(struct backup_writer *writer, uint64_t from_us,
+                                           uint32_t *shard, struct buf *key, struct buf *error)
+{
+    const struct backup_chain *draft = &writer->manifest->draft.chain;
+    ASSERT(draft->number != 0);
+    struct backup_file_id id = {draft->cluster_id, draft->number, draft->file_count};
+    struct backup_file_facts facts;
+    enum backup_err err =
+        backup_file_read(writer->storage, writer->dir, &id, &writer->content, &facts, error);
+    if (err != BACKUP_OK)
+        return err;
+    struct backup_section section = {0};
+    struct bytes rest = buf_bytes(&writer->content), last_key = {0};
+    bool is_valid = facts.sum == draft->sum;
+    while (is_valid && rest.size > 0)
+        is_valid = backup_section_next(&rest, &section) && section.shard < draft->shard_count;
+    if (!is_valid) {
+        buf_printf(error, "%s: a file of the interrupted base was replaced", writer->dir);
+        return BACKUP_DAMAGED;
+    }
+    for (struct row row; rows_next(&section.rows, &row) == ROWS_OK;)
+        last_key = row.key;
+    *shard = section.shard;
+    buf_append(key, last_key);
+    writer->chain = *draft;
+    writer->chain.from_us = from_us;
+    writer->is_new_chain = true;
+    buf_clear(&writer->content);
+    return BACKUP_OK;
 }
 
 static enum backup_err write_file(struct backup_writer *writer, struct buf *error)
@@ -108,7 +150,24 @@ enum backup_err backup_writer_add(struct backup_writer *writer,
     struct backup_section kept = {section->shard, section->stamp_us, buf_bytes(&writer->rows)};
     if (kept.rows.size > 0)
         backup_section_append(&writer->content, &kept);
-    return writer->content.size < BACKUP_CONTENT_SIZE ? BACKUP_OK : write_file(writer, error);
+    return writer->content.size < writer->content_size ? BACKUP_OK : write_file(writer, error);
+}
+
+enum backup_err backup_writer_add_to_draft(struct backup_writer *writer,
+                                           const struct backup_section *section,
+                                           const struct backup_position *positions,
+                                           struct buf *error)
+{
+    ASSERT(writer->is_new_chain);
+    uint64_t file_count = writer->chain.file_count;
+    enum backup_err err = backup_writer_add(writer, section, error);
+    if (err != BACKUP_OK || writer->chain.file_count == file_count)
+        return err;
+    struct backup_draft *draft = &writer->manifest->draft;
+    draft->chain = writer->chain;
+    draft->chain.until_us = draft->chain.from_us;
+    memcpy(draft->positions, positions, draft->chain.shard_count * sizeof(*positions));
+    return backup_manifest_write(writer->storage, writer->dir, writer->manifest, error);
 }
 
 /* The copy takes the place of the manifest only when it is durable. */
@@ -118,6 +177,8 @@ static void copy_with_chain(const struct backup_writer *writer, struct backup_ma
     *copy = *old;
     copy->chains = NULL;
     copy->chain_count = 0;
+    if (writer->is_new_chain)
+        copy->draft.chain.number = 0;
     if (old->chain_count > 0 && old->chains[old->chain_count - 1].cluster_id != old->cluster_id) {
         memcpy(copy->former_ids + 1, old->former_ids,
                sizeof(old->former_ids) - sizeof(*old->former_ids));
@@ -133,8 +194,6 @@ enum backup_err backup_writer_commit(struct backup_writer *writer, uint64_t unti
 {
     ASSERT(until_us >= writer->chain.from_us);
     writer->chain.until_us = until_us;
-    writer->chain.cluster_id = writer->manifest->cluster_id;
-    writer->chain.shard_count = writer->manifest->shard_count;
     writer->chain.slot_rules = writer->manifest->slot_rules;
     enum backup_err err = writer->content.size == 0 ? BACKUP_OK : write_file(writer, error);
     if (err != BACKUP_OK)

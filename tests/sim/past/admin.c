@@ -24,6 +24,7 @@ struct admin_tool *admin_tool_new(struct cluster *cluster)
     admin->copy.source.client = client_new(&admin->tool, &error);
     backup_writer_init(&admin->copy.writer, backup_storage_of_disk(admin->disk), ADMIN_DIR,
                        &admin->copy.manifest);
+    admin->copy.writer.content_size = 256; /* Even a small base can then be resumed. */
     bool is_ready =
         admin->copy.source.client != NULL && disk_make_dir(admin->disk, ADMIN_DIR) == DISK_OK;
     ASSERT(is_ready);

@@ -7,6 +7,7 @@
 
 #include "base/codec/cluster_id.h"
 #include "base/util/mutants.h"
+#include "prune.h"
 
 /* --follow writes up to one file per interval. A new base limits the size of a directory. */
 enum { LOG_FILES_MAX = 100 * 1000 };
@@ -157,10 +158,9 @@ static void begin_log(struct copy *copy)
     copy->has_partial_log = true;
 }
 
-static enum copy_result copy_log(struct copy *copy, struct buf *error)
+/* Adds the entries after copy->positions, up to the cut. */
+static enum copy_result add_log(struct copy *copy, struct buf *error)
 {
-    if (!copy->has_partial_log)
-        begin_log(copy);
     memset(copy->has_overlap, 0, sizeof(copy->has_overlap));
     enum copy_result result =
         result_of_source(source_open_log(&copy->source, copy->positions, error));
@@ -170,6 +170,14 @@ static enum copy_result copy_log(struct copy *copy, struct buf *error)
         if (!copy->has_overlap[shard] ||
             copy->positions[shard].index != copy->source.cut.indexes[shard])
             result = report_other_history(copy, shard, error);
+    return result;
+}
+
+static enum copy_result copy_log(struct copy *copy, struct buf *error)
+{
+    if (!copy->has_partial_log)
+        begin_log(copy);
+    enum copy_result result = add_log(copy, error);
     copy->has_partial_log = result != COPY_DONE && !NODE_MUTANT(backups_use_one_archive);
     return result == COPY_DONE ? commit(copy, error) : result;
 }
@@ -196,15 +204,58 @@ static enum copy_result add_rows(struct copy *copy, const struct backup_frame *f
                                  struct bytes rows, struct buf *error)
 {
     struct backup_section section = {frame->shard, copy->source.cut.time_us, rows};
-    return result_of_files(backup_writer_add(&copy->writer, &section, error));
+    return result_of_files(
+        backup_writer_add_to_draft(&copy->writer, &section, copy->positions, error));
+}
+
+/* The log brings the rows of an interrupted base up to this cut. It also writes later rows, but
+ * their last values are those of the cut. Returns COPY_GAP if the draft is useless. */
+static enum copy_result resume_base(struct copy *copy, struct buf *error)
+{
+    const struct backup_draft *draft = &copy->manifest.draft;
+    const struct source_cut *cut = &copy->source.cut;
+    if (draft->chain.number == 0 || draft->chain.cluster_id != cut->cluster_id ||
+        draft->chain.shard_count != cut->shard_count ||
+        !prune_finds_all_files(copy->writer.storage, copy->writer.dir, &draft->chain))
+        return COPY_GAP;
+    uint32_t shard = 0;
+    struct buf key = {0};
+    enum backup_err err =
+        backup_writer_resume_draft(&copy->writer, cut->time_us, &shard, &key, error);
+    enum copy_result result = err == BACKUP_DAMAGED ? COPY_GAP : result_of_files(err);
+    memcpy(copy->positions, draft->positions, sizeof(copy->positions));
+    if (result == COPY_DONE)
+        result = NODE_MUTANT(resumed_bases_skip_the_log) ? learn_positions(copy, error)
+                                                         : add_log(copy, error);
+    if (result == COPY_DONE) {
+        tool_note(copy->tool, "resuming an interrupted base after %" PRIu64 " bytes",
+                  draft->chain.size);
+        result = result_of_source(source_open_base(&copy->source, shard, buf_bytes(&key), error));
+    }
+    buf_free(&key);
+    return result;
+}
+
+static enum copy_result begin_base(struct copy *copy, struct buf *error)
+{
+    if (error->size > 0)
+        tool_note(copy->tool, "%.*s; beginning the interrupted base again", (int)error->size,
+                  (const char *)error->data);
+    buf_clear(error);
+    enum copy_result result = learn_positions(copy, error);
+    if (result == COPY_DONE)
+        result = result_of_files(
+            backup_writer_begin_chain(&copy->writer, copy->source.cut.time_us, error));
+    if (result == COPY_DONE)
+        result = result_of_source(source_open_base(&copy->source, 0, BYTES_LITERAL(""), error));
+    return result;
 }
 
 static enum copy_result copy_base(struct copy *copy, struct buf *error)
 {
-    enum copy_result result =
-        result_of_files(backup_writer_begin_chain(&copy->writer, copy->source.cut.time_us, error));
-    if (result == COPY_DONE)
-        result = result_of_source(source_open_base(&copy->source, error));
+    enum copy_result result = resume_base(copy, error);
+    if (result == COPY_GAP)
+        result = begin_base(copy, error);
     if (result == COPY_DONE)
         result = read_stream(copy, "copying the base", add_rows, error);
     if (result == COPY_DONE)
@@ -219,7 +270,8 @@ static enum copy_result copy_base(struct copy *copy, struct buf *error)
 static bool is_base_due(const struct copy *copy)
 {
     const struct backup_chain *chain = newest_chain(copy);
-    return copy->needs_base || chain->file_count - chain->base_file_count >= LOG_FILES_MAX ||
+    return copy->needs_base || copy->manifest.draft.chain.number != 0 ||
+           chain->file_count - chain->base_file_count >= LOG_FILES_MAX ||
            (copy->keep_us > 0 && chain->until_us - chain->from_us >= copy->keep_us);
 }
 
@@ -234,8 +286,8 @@ static enum copy_result copy_from_node(struct copy *copy, bool continues, struct
         result = check_cluster(copy, continues, error);
     if (result == COPY_DONE)
         result = adopt_cluster(copy, error);
-    if (result == COPY_DONE)
-        result = continues ? copy_log(copy, error) : learn_positions(copy, error);
+    if (result == COPY_DONE && continues)
+        result = copy_log(copy, error);
     if (result == COPY_DONE && takes_base)
         result = copy_base(copy, error);
     if (result == COPY_DONE)

@@ -71,7 +71,7 @@ static const struct backup_chain *find_chain(const struct backup_manifest *manif
     for (size_t i = 0; i < manifest->chain_count; i++)
         if (manifest->chains[i].number == number)
             return &manifest->chains[i];
-    return NULL;
+    return manifest->draft.chain.number == number ? &manifest->draft.chain : NULL;
 }
 
 bool prune_files(struct backup_storage storage, const char *dir,

@@ -1,6 +1,7 @@
 #include "source.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/util/number.h"
 
@@ -125,31 +126,37 @@ enum source_err source_begin(struct source *source, bool with_rows, struct buf *
     return SOURCE_OK;
 }
 
-static enum source_err open_stream(struct source *source, struct bytes command, struct buf *error)
+static void clear_input(struct source *source)
 {
-    const struct client_reply *reply;
     buf_clear(&source->input);
     source->rest = buf_bytes(&source->input);
-    return classify(client_call_text(source->client, &reply, error, "%.*s", (int)command.size,
-                                     (const char *)command.data),
-                    error);
 }
 
-enum source_err source_open_base(struct source *source, struct buf *error)
+enum source_err source_open_base(struct source *source, uint32_t shard, struct bytes first_key,
+                                 struct buf *error)
 {
-    return open_stream(source, BYTES_LITERAL("BACKUP BASE"), error);
+    const struct client_reply *reply;
+    char number[16];
+    (void)snprintf(number, sizeof(number), "%" PRIu32, shard);
+    struct bytes words[] = {BYTES_LITERAL("BACKUP"), BYTES_LITERAL("BASE"), bytes_of_string(number),
+                            first_key};
+    clear_input(source);
+    return classify(client_call(source->client, words, 4, &reply, error), error);
 }
 
 enum source_err source_open_log(struct source *source, const struct backup_position *positions,
                                 struct buf *error)
 {
+    const struct client_reply *reply;
     struct buf command = {0};
     buf_append_string(&command, "BACKUP LOG");
     for (uint64_t shard = 0; shard < source->cut.shard_count; shard++)
         buf_printf(&command, " %" PRIu64, positions[shard].index);
-    enum source_err err = open_stream(source, buf_bytes(&command), error);
+    clear_input(source);
+    enum client_err err = client_call_text(source->client, &reply, error, "%.*s", (int)command.size,
+                                           (const char *)command.data);
     buf_free(&command);
-    return err;
+    return classify(err, error);
 }
 
 enum source_err source_next_frame(struct source *source, struct backup_frame *frame,

@@ -47,9 +47,10 @@ void source_use_next_node(struct source *source);
 /* Connects if necessary, takes a cut, and describes it in source->cut. The base needs with_rows. */
 MUST_USE enum source_err source_begin(struct source *source, bool with_rows, struct buf *error);
 
-/* These functions begin a stream: the rows of the cut, or the entries of each shard from its
- * position up to the cut, both inclusive. */
-MUST_USE enum source_err source_open_base(struct source *source, struct buf *error);
+/* These functions begin a stream: the rows of the cut from this one on, or the entries of each
+ * shard from its position up to the cut, both inclusive. */
+MUST_USE enum source_err source_open_base(struct source *source, uint32_t shard,
+                                          struct bytes first_key, struct buf *error);
 MUST_USE enum source_err
 source_open_log(struct source *source, const struct backup_position *positions, struct buf *error);
 
