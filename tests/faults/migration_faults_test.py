@@ -11,7 +11,7 @@ import threading
 
 import pytest
 
-from admin import url
+from admin import admin, url
 from certificates import Certificates
 from cluster import Cluster
 from following import catch_up, full_syncs, master_of, replication, wait_for_link
@@ -127,6 +127,40 @@ def test_a_write_just_before_the_fence_is_awaited_and_the_switch_can_be_aborted(
         source.holds = False
         migrate("switch", source, target)
         same(call(target.server, "GET", "last"), b"1")
+
+
+def test_abort_neither_overtakes_a_running_switch_nor_its_pending_promotion():
+    with master_of(debian_redis()) as redis, Cluster(3) as nodes, nodes.stable_leaders():
+        leader = nodes.leader()
+        has_fence, may_continue = threading.Event(), threading.Event()
+
+        def wait_at_the_fence(data):
+            if b"min-replicas" in data:
+                has_fence.set()
+                may_continue.wait(SECONDS)
+        with Proxy(redis) as source, nodes.client(leader) as late:
+            migrate("follow", source, nodes[leader])
+            source.on_change = wait_at_the_fence
+            with running("switch", source, nodes[leader]):
+                assert has_fence.wait(SECONDS)
+                refused("abort", source, nodes[leader], "another switch or abort")
+            may_continue.set()
+            for number in nodes.followers(leader):
+                nodes.pause(number)
+            late.send("REPLICAOF", "NO", "ONE")
+            refused("abort", source, nodes[leader], "--force", "--timeout", 1, code=3)
+            nodes.mend()
+        assert not accepts_writes(redis)
+
+
+def test_a_cluster_that_was_left_is_not_healthy_but_its_backup_accepts_writes(tmp_path):
+    with master_of(debian_redis()) as redis, Cluster(2) as nodes, Server(start=False) as restored:
+        for step in ("follow", "switch"):
+            migrate(step, nodes[1], redis)
+        assert "writes get NOREPLICAS" in admin("status", "-u", url(nodes[1]), code=1).stdout
+        admin("backup", tmp_path, "-u", url(nodes[1]), code=0)
+        admin("restore", tmp_path, "--dir", restored.data, code=0)
+        assert accepts_writes(restored.start())
 
 
 @contextlib.contextmanager

@@ -120,6 +120,34 @@ def test_mistakes_around_the_switch_are_refused_and_change_nothing():
         same(call(redis, "CONFIG", "GET", "min-replicas-to-write")[1], b"2")
 
 
+def test_neither_a_second_target_nor_a_former_replica_gets_the_writes():
+    with pair() as (redis, quoin), master_of(debian_redis()) as former, Server() as rehearsal:
+        call(redis, "SET", "k", "v")
+        call(former, "REPLICAOF", "127.0.0.1", redis.port)
+        wait_for_link(former)
+        for target in (quoin, rehearsal):
+            migrate("follow", redis, target)
+        call(former, "REPLICAOF", "NO", "ONE")
+        refused("follow", former, quoin, "follows another server", code=3)
+        call(quoin, "CONFIG", "SET", "min-replicas-to-write", 1)
+        refused("switch", redis, quoin, "would refuse writes")
+        call(quoin, "CONFIG", "SET", "min-replicas-to-write", 0)
+        migrate("switch", redis, quoin)
+        refused("switch", redis, rehearsal, "is not its target")
+        refused("abort", redis, rehearsal, "has been promoted", code=3)
+        same([accepts_writes(side) for side in (redis, rehearsal, quoin)], [False, False, True])
+
+
+@pytest.mark.full
+def test_a_large_busy_key_that_the_target_lacks_prevents_the_switch():
+    with pair(replica_read_only="no") as (redis, quoin):
+        call(quoin, "SADD", Counting.KEYS[0], bytes(5 << 20))
+        migrate("follow", quoin, redis)
+        call(redis, "SET", Counting.KEYS[0], 1)
+        with Counting(lambda: [quoin.port]):
+            refused("switch", quoin, redis, "has another type", code=1)
+
+
 @pytest.mark.full
 def test_a_user_with_the_rights_of_the_guide_moves_in_and_out():
     rights = re.search(r"`(~\* [^`]+)`", readme.text("conf/guide/migration.md"))[1].split()

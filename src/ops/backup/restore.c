@@ -2,13 +2,17 @@
 
 #include "base/codec/upstream.h"
 #include "base/util/endian.h"
+#include "base/util/number.h"
 #include "ops/dataset/dataset.h"
 
 /* A kind that is not listed describes what the old cluster was doing: a pause, the readers of its
  * archive, its last backup, or the master that it followed. A restored cluster that followed this
  * master would lose the restored data with its first full synchronization. */
-static bool is_inherited(enum catalog_kind kind, struct bytes name)
+static bool is_inherited(enum catalog_kind kind, struct bytes name, struct bytes data)
 {
+    uint64_t count; /* quoin-admin migrate stops the writes by a number that no cluster has. */
+    if (kind == CATALOG_SETTING && bytes_is_word(name, "min-replicas-to-write"))
+        return number_parse_u64(data, &count) && count < MEMBERS_MAX;
     if (kind == CATALOG_SETTING) /* The new members have configuration files of their own. */
         return !bytes_start_with(name, BYTES_LITERAL(CATALOG_FILE_SETTING));
     return kind == CATALOG_USER || kind == CATALOG_LIBRARY || kind == CATALOG_SCRIPT ||
@@ -31,7 +35,7 @@ static bool copy_catalog(const struct backup_restore *restore, struct dataset *w
     struct buf data = {0};
     enum row_step step;
     while ((step = dataset_next_catalog_entry(walk, &entry)) == ROW_STEP_ROW) {
-        if (!is_inherited(entry.kind, entry.name))
+        if (!is_inherited(entry.kind, entry.name, entry.data))
             continue;
         buf_clear(&data);
         buf_append(&data, entry.data);

@@ -47,6 +47,10 @@ static const struct kind NO_SPACE = {
 static const struct kind DATA_FULL = {
     "data-full", SEVERITY_CRITICAL, "memory.md",
     "Delete keys, raise this limit, or choose a maxmemory-policy that evicts keys."};
+static const struct kind FEW_REPLICAS = {
+    "few-replicas", SEVERITY_CRITICAL, "migration.md",
+    "Start the missing nodes, or lower the directive by CONFIG SET. A huge value means that "
+    "quoin-admin migrate has moved the writes to another server."};
 static const struct kind LOADING = {
     "loading", SEVERITY_CRITICAL, "migration.md",
     "Wait for the import. If it was ended, start it again, or delete the data with FLUSHALL."};
@@ -113,7 +117,7 @@ static const struct kind CERTIFICATE_ENDS = {
     "Replace the certificate, or its authority. The node loads new files by itself."};
 static const struct kind CERTIFICATE_REFUSED = {
     "certificate-refused", SEVERITY_WARNING, "security.md",
-    "Its events have the reason. Correct the files before the node restarts."};
+    "Its log has the reason. Correct the files before the node restarts."};
 static const struct kind IMPORT_STUCK = {
     "import-stuck", SEVERITY_WARNING, "migration.md",
     "The data are out of date, so do not switch over. Look for a pause, a full disk or a long "
@@ -300,7 +304,12 @@ static bool is_behind(const struct survey *survey, const struct survey_node *nod
 static void judge_unreachable(struct judge *judge, const struct survey_node *node)
 {
     struct finding *finding = add(judge, &NODE_DOWN, node, "is not reachable");
-    if (node->view.link_error[0] != 0)
+    if (strcmp(node->view.role, "joining") == 0)
+        (void)snprintf(finding->advice, FINDING_TEXT_SIZE,
+                       "It has not joined yet; see its log. RAFT REMOVE %" PRIu64
+                       " ends the attempt. %.400s",
+                       id_of(node), node->view.link_error);
+    else if (node->view.link_error[0] != 0)
         (void)snprintf(finding->advice, FINDING_TEXT_SIZE,
                        "The link to node %" PRIu64 " has failed: %.400s. %s", id_of(node),
                        node->view.link_error, NODE_DOWN.advice);
@@ -523,6 +532,19 @@ static void judge_fault_tolerance(struct judge *judge)
             voters == 1 ? "one voter" : "two voters");
 }
 
+static void judge_replicas_min(struct judge *judge)
+{
+    const struct survey *survey = judge->survey;
+    size_t reachable = 0;
+    for (size_t i = 0; i < survey->count; i++)
+        reachable += survey->nodes[i].state != SURVEY_DOWN;
+    if (reachable <= survey->replicas_min && !is_outside(survey))
+        add(judge, &FEW_REPLICAS, NULL,
+            "writes get NOREPLICAS, because min-replicas-to-write is %" PRIu64,
+            survey->replicas_min)
+            ->prevents_ready = true;
+}
+
 static void judge_versions(struct judge *judge)
 {
     const struct node_info *info = &judge->survey->self->info;
@@ -590,6 +612,7 @@ static void judge_cluster(struct judge *judge)
             info->log_time_ahead_ms / 1000);
     if (!is_outside(survey))
         judge_fault_tolerance(judge);
+    judge_replicas_min(judge);
     judge_backup(judge);
     judge_versions(judge);
 }

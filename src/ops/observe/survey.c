@@ -83,6 +83,8 @@ struct survey *survey_new(const struct cluster_state *cluster, const struct quer
     survey->import_pause_s = find_import_pause_s(cluster);
     survey->import_pause_max_s = (uint64_t)cluster->config->repl_timeout_s;
     survey->backup_age_max_s = (uint64_t)cluster->config->backup_age_max_s;
+    if (cluster->config->min_replicas_max_lag_s != 0 && survey->import.mode == UPSTREAM_OFF)
+        survey->replicas_min = (uint64_t)cluster->config->min_replicas_to_write;
     survey->now_s = cluster->now->wall_us / 1000000;
     return survey;
 }

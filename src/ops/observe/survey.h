@@ -26,6 +26,7 @@ struct survey {
     bool is_member;
     struct upstream_position import;             /* of the first shard */
     uint64_t import_pause_s, import_pause_max_s; /* for how long a shard has not advanced */
+    uint64_t replicas_min;                       /* min-replicas-to-write, if it is in effect */
     uint64_t backup_age_max_s;                   /* 0: no backups are expected */
     uint64_t now_s;                              /* since 1970 */
 };

@@ -29,6 +29,7 @@ struct batch {
 struct busy_key {
     uint64_t database;
     struct buf name;
+    bool is_large; /* Only its type is compared. */
 };
 
 struct comparison {
@@ -93,12 +94,13 @@ static void add_difference(struct comparison *comparison, struct bytes key, cons
 static void add_busy_key(struct comparison *comparison, struct bytes key, uint64_t size)
 {
     comparison->busy_count++;
-    if (comparison->kept_count == BUSY_KEYS_MAX || comparison->kept_size + size > BUSY_SIZE_MAX)
+    if (comparison->kept_count == BUSY_KEYS_MAX)
         return;
     struct busy_key *kept = &comparison->kept[comparison->kept_count++];
     kept->database = comparison->database;
     buf_append(&kept->name, key);
-    comparison->kept_size += size;
+    kept->is_large = comparison->kept_size + size > BUSY_SIZE_MAX;
+    comparison->kept_size += kept->is_large ? 0 : size;
 }
 
 /* ---- suspects ---- */
@@ -216,7 +218,7 @@ static bool find_suspects(struct comparison *comparison, bool is_of_target)
     size_t count = comparison->scanned.count;
     int64_t horizon_ms = digest_horizon_ms(source);
     comparison->scanned.count = 0;
-    options.reads_only_types = is_of_target;
+    options.reads_only_types |= is_of_target;
     if (!digest_scanned(source, options, horizon_ms, keys, count, originals) ||
         (!is_of_target &&
          !digest_scanned(target, comparison->target_options, horizon_ms, keys, count, copies)))
@@ -370,14 +372,17 @@ bool comparison_check_all(struct comparison *comparison)
 bool comparison_check_busy_keys(struct comparison *comparison, uint64_t wait_us)
 {
     const struct busy_key *end = comparison->kept + comparison->kept_count;
-    comparison->busy_count -= comparison->kept_count;
     comparison->wait_us = wait_us;
     comparison->database = UINT64_MAX; /* A side may have a new connection. */
     for (const struct busy_key *at = comparison->kept; at < end; at++) {
         if (at->database != comparison->database && !select_database(comparison, at->database))
             return false;
+        comparison->busy_count -= !at->is_large;
+        comparison->source_options.reads_only_types = at->is_large;
+        comparison->target_options.reads_only_types = at->is_large;
         bool is_full = batch_add(&comparison->scanned, buf_bytes(&at->name));
-        if ((is_full || at + 1 == end || at[1].database != at->database) &&
+        if ((is_full || at + 1 == end || at[1].database != at->database ||
+             at[1].is_large != at->is_large) &&
             !(find_suspects(comparison, false) && settle_suspects(comparison)))
             return false;
     }

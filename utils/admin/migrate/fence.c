@@ -30,6 +30,14 @@ bool fence_read(struct side *side, uint64_t *tag)
     return is_read;
 }
 
+bool fence_read_replicas_min(struct side *side, uint64_t *count)
+{
+    bool is_read = read_number(side, DIRECTIVE, count);
+    if (*count >= FENCE_BASE)
+        *count %= OLD_VALUES;
+    return is_read;
+}
+
 bool fence_set(struct side *side, uint64_t tag)
 {
     uint64_t value, lag_s;

@@ -10,6 +10,7 @@
 uint64_t fence_tag_of(const struct side *target);
 
 MUST_USE bool fence_read(struct side *side, uint64_t *tag); /* 0: there is no fence */
+MUST_USE bool fence_read_replicas_min(struct side *side, uint64_t *count); /* without a fence */
 
 /* These functions may be repeated. They do not change the configuration file. */
 MUST_USE bool fence_set(struct side *side, uint64_t tag);

@@ -1,6 +1,7 @@
 #include "migration.h"
 
 #include <stdarg.h>
+#include <unistd.h>
 
 #include "../json.h"
 #include "fence.h"
@@ -52,13 +53,42 @@ static bool check_kind(struct side *side)
                                           side->origin.option, side_address(side), problem);
 }
 
+#define LOCK_NAME "quoin-admin-switch"
+
+/* The lock is the name of the connection, so it ends with the process. Each run sets the name
+ * before it counts, so at least one of two runs finds the other. A server may need a moment to
+ * notice the end of a run. */
+static bool lock_side(struct side *side)
+{
+    enum { ATTEMPTS = 10, PAUSE_US = 200000 };
+    static const char field[] = " name=" LOCK_NAME " ";
+    if (side_call(side, "CLIENT SETNAME " LOCK_NAME) == NULL)
+        return false;
+    for (int attempt = 0; attempt < ATTEMPTS; attempt++, (void)usleep(PAUSE_US)) {
+        const struct client_reply *clients = side_call(side, "CLIENT LIST");
+        size_t count = 0;
+        if (clients == NULL)
+            return false;
+        for (struct bytes rest = clients->text; rest.size > 0;) {
+            struct bytes line = bytes_take_until(&rest, '\n');
+            count += memmem(line.data, line.size, field, strlen(field)) != NULL;
+        }
+        if (count <= 1)
+            return side_refresh(side);
+    }
+    return failure_set(side->failure, TOOL_UNABLE,
+                       "another switch or abort is connected to %s. Wait for it or end it; CLIENT "
+                       "LIST shows it as " LOCK_NAME,
+                       side_address(side));
+}
+
 bool migration_connect_source(struct migration *migration)
 {
     struct side *source = &migration->source;
     bool has_sentinel = tool_option(migration->tool, "--sentinel") != NULL;
     return (!has_sentinel || sentinels_query(source, &migration->view)) &&
            side_connect(source, has_sentinel ? migration->view.master.text : NULL) &&
-           check_kind(source);
+           check_kind(source) && (!migration->is_exclusive || lock_side(source));
 }
 
 /* Returns whether the master of the replica is `side`, or belongs to the same group. */
@@ -82,6 +112,10 @@ static enum stage find_stage_of_replica(struct migration *migration)
         if (strcmp(master.text, migration->view.replicas[i].address.text) == 0)
             return STAGE_RELATED;
     }
+    /* If the old master still serves, the source may be a replica that has left it long ago. */
+    if (!side_is_quoin(&migration->source) &&
+        side_reports(&migration->target, "master_link_status", "up"))
+        return STAGE_APART;
     return follows_group_of(&migration->target, &migration->source) ? STAGE_RELATED : STAGE_APART;
 }
 
@@ -110,12 +144,15 @@ bool migration_examine(struct migration *migration)
                            "other Redis or Valkey",
                            side_address(source), side_address(target),
                            side_is_quoin(source) ? "Quoin" : "Redis or Valkey");
+    if (migration->is_exclusive && !lock_side(target))
+        return false;
     if (!fence_read(source, &source_tag) || !fence_read(target, &target_tag))
         return false;
     migration->is_fenced = source_tag != 0;
-    if (side_is_replica(target))
+    bool is_own_fence = source_tag == fence_tag_of(target);
+    if (side_is_replica(target) && (is_own_fence || !migration->is_fenced))
         migration->stage = find_stage_of_replica(migration);
-    else if (source_tag == fence_tag_of(target) && target_tag == 0)
+    else if (is_own_fence && target_tag == 0)
         migration->stage = STAGE_SWITCHED;
     else
         migration->stage = STAGE_APART;
@@ -132,11 +169,12 @@ bool migration_check_following(struct migration *migration)
     if (migration->stage == STAGE_SWITCHED)
         return failure_set(&migration->failure, TOOL_UNABLE,
                            "the switch has taken place, so %s has newer data than %s. To return, "
-                           "swap --from and --to",
+                           "swap --from and --to, and give --force",
                            target, source);
     if (migration->is_fenced)
         return failure_set(&migration->failure, TOOL_UNABLE,
-                           "%s refuses writes since a switch, and %s does not follow it. Check "
+                           "%s refuses writes since a switch, and %s is not its target, or does "
+                           "not follow it. Check "
                            "both addresses. If the switch was interrupted, run 'migrate abort'",
                            source, target);
     if (side_is_replica(&migration->target))

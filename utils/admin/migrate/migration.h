@@ -5,7 +5,8 @@
 #include "sentinels.h"
 
 enum stage {
-    STAGE_APART,     /* The target follows no server, or an unrelated one. */
+    STAGE_APART,     /* The target follows no server, or another one; or the fence is for another
+                        target. */
     STAGE_RELATED,   /* The target follows a former master, or another node of the source. */
     STAGE_FOLLOWING, /* The target has the address of the source; the link may be down. */
     STAGE_SWITCHED,  /* The source has a fence for the target, which accepts writes. */
@@ -18,6 +19,7 @@ struct migration {
     struct sentinel_view view; /* all zero without --sentinel */
     uint64_t timeout_us;
     bool is_forced;
+    bool is_exclusive; /* No other such run may be connected to a side. */
     /* The results of migration_examine. */
     enum stage stage;
     bool is_fenced; /* the source, for any target */

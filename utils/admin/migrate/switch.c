@@ -36,6 +36,18 @@ static bool check_memory(struct side *target)
                        side_address(target));
 }
 
+static bool check_replicas(struct side *target)
+{
+    uint64_t needed, count = side_is_quoin(target) ? side_number(target, "members") - 1
+                                                   : side_number(target, "connected_slaves");
+    return fence_read_replicas_min(target, &needed) &&
+           (needed <= count ||
+            failure_set(target->failure, TOOL_UNABLE,
+                        "the target %s has too few replicas for its min-replicas-to-write, and "
+                        "would refuse writes. Lower it",
+                        side_address(target)));
+}
+
 /* The sentinel-port of Quoin names another server only while the cluster follows that server. */
 static bool plan_for_clients(struct switchover *switchover)
 {
@@ -72,8 +84,8 @@ static bool check_servers(struct switchover *switchover)
 {
     struct migration *migration = switchover->migration;
     return migration_check_following(migration) && lag_await(migration, migration->timeout_us) &&
-           check_memory(&migration->target) && follow_check_unwatched(&migration->target) &&
-           open_group(switchover);
+           check_memory(&migration->target) && check_replicas(&migration->target) &&
+           follow_check_unwatched(&migration->target) && open_group(switchover);
 }
 
 /* A source with a fence was compared by the interrupted run, and its clients are waiting. A
@@ -268,6 +280,11 @@ static bool move_clients(struct switchover *switchover)
     if (switchover->source_will_follow)
         tool_note(migration->tool, "Quoin now follows %s, so that its sentinel-port names it",
                   side_address(target));
+    if (side_reports(target, "aof_enabled", "0") && !side_is_quoin(target))
+        tool_note(migration->tool,
+                  "%s has no AOF, so a crash loses writes, also those before the switch. Send it "
+                  "BGSAVE, or set appendonly yes",
+                  side_address(target));
     return migration_print_switched(migration);
 }
 
@@ -287,6 +304,7 @@ static bool switch_over(struct switchover *switchover)
 bool switch_run(struct migration *migration)
 {
     struct switchover switchover = {.migration = migration};
+    migration->is_exclusive = true;
     bool is_switched = migration_examine(migration) && switch_over(&switchover);
     comparison_free(switchover.comparison);
     group_close(&switchover.group);
@@ -295,25 +313,49 @@ bool switch_run(struct migration *migration)
 
 /* ---- aborting ---- */
 
+/* The promotion of a killed run may still be on its way through the log of Quoin. In a cluster, a
+ * pause takes the same way, and so follows it. */
+static bool await_pending_promotion(struct migration *migration)
+{
+    struct side *target = &migration->target;
+    if (!migration->is_fenced || !side_is_quoin(target) || !side_is_replica(target))
+        return true;
+    if (side_call(target, "CLIENT PAUSE 1 WRITE") == NULL)
+        return false;
+    uint64_t deadline_us = clock_boot_us() + migration->timeout_us;
+    for (uint64_t last = 0; clock_boot_us() < deadline_us; (void)usleep(POLL_US)) {
+        if (!side_refresh(target))
+            return false;
+        struct info_row row = {.values = side_text(target, "shard0")};
+        last = last != 0 ? last : number_of(info_row_value(&row, "last"));
+        if (number_of(info_row_value(&row, "applied")) >= last)
+            return migration_examine(migration);
+    }
+    return failure_set(target->failure, TOOL_PROBLEM, "the target %s does not commit its log",
+                       side_address(target));
+}
+
 static bool check_not_promoted(struct migration *migration)
 {
-    if (!migration_examine(migration))
+    if (!migration_examine(migration) || !await_pending_promotion(migration))
         return failure_set(&migration->failure, TOOL_NEEDS_FORCE,
                            "%s. If the target is lost and will not return, give --force",
                            migration->failure.text);
     return !migration->is_fenced || migration->stage == STAGE_FOLLOWING ||
            migration->stage == STAGE_RELATED ||
-           failure_set(&migration->failure, TOOL_NEEDS_FORCE,
-                       "the target %s does not follow the source, which may lack newer writes. To "
-                       "return with them, run 'migrate follow' with --from and --to swapped; "
-                       "--force gives them up",
-                       side_address(&migration->target));
+           failure_set(
+               &migration->failure, TOOL_NEEDS_FORCE,
+               "%s or another server has been promoted, so the source may lack newer writes. To "
+               "return with them, run 'migrate follow' with --from and --to swapped; "
+               "--force gives them up",
+               side_address(&migration->target));
 }
 
 bool switch_abort(struct migration *migration)
 {
     struct side *source = &migration->source;
     struct group group = {0};
+    migration->is_exclusive = true;
     if (!migration_connect_source(migration))
         return false;
     if (side_is_replica(source))
