@@ -103,7 +103,7 @@ COUNTING := $(call program,$(BUILD)/counting/quoin-server,$(call objects,$(SRC) 
 # $(call with_mutants,SIMULATOR,VARIANT,SOURCES[,OBJECTS]) builds it with its planted bugs from only these files.
 with_mutants = $(call programs,$2/sim,tests/sim/$1.c,$2,$(call library,$(BUILD)/$2/parts.a,$(call objects,$3,$2) $4),\
                    $(TEST_LIBS))
-NODE_SRC    := $(SIM_SRC) $(PAST_SRC) $(patsubst %,utils/admin/%.c,client url backup/copy backup/prune backup/source)
+NODE_SRC    := $(SIM_SRC) $(PAST_SRC) $(patsubst %,utils/admin/%.c,client url backup/copy backup/source)
 # See tests/sim/past/import_thread.h.
 SIM_NODE_CALLS := upstream_open worker_new worker_free mailbox_wait clock_boot_us dial_begin
 NODE_LIBS   := $(call wrap,$(SIM_NODE_CALLS)) $(TEST_LIBS)

@@ -126,6 +126,19 @@ static bool identity_matches_config(const struct directory *directory, struct bu
     return false;
 }
 
+bool directory_check_single_node(const struct directory *directory, struct buf *error)
+{
+    const struct config *config = directory->config;
+    if (config->join[0] == 0 || config->cluster[0] != 0 || config->node_max_file[0] != 0 ||
+        directory->identity.members.count != 1 || is_made_by_tool(&directory->identity))
+        return true;
+    buf_printf(error,
+               "join: %s has a cluster of its own. To join, start with an empty directory; to "
+               "continue alone, remove the directive",
+               config->dir);
+    return false;
+}
+
 /* Chooses the number of this node at the first start. The directive `cluster` must list it, unless
  * it is empty or the node joins. */
 static bool choose_node_number(const struct config *config, uint64_t *number, struct buf *error)
@@ -220,6 +233,11 @@ static bool sync_identity(struct directory *directory, struct buf *error)
 static bool check_is_empty(struct directory *directory, struct buf *error)
 {
     const char *dir = directory->config->dir;
+    if (has_file_with_prefix(directory->disk, dir, "chain-0000")) {
+        buf_printf(error, "%s is a backup. Make a data directory from it by quoin-admin restore",
+                   dir);
+        return false;
+    }
     if (!has_file_with_prefix(directory->disk, dir, "wal") &&
         !has_file_with_prefix(directory->disk, dir, JOURNAL_NAME) &&
         !has_file_with_prefix(directory->disk, dir, "shard-"))

@@ -50,3 +50,7 @@ bool directory_has_log(struct directory *directory);
 /* Records in quoin.id that the log exists. Blocks. Call it after the log was created, and before
  * its first vote or acknowledged entry. */
 MUST_USE bool directory_record_log(struct directory *directory, struct buf *error);
+
+/* Call this if the log has no other member. Fails if the directive `join` then has no effect,
+ * because the node has founded a cluster of its own. */
+MUST_USE bool directory_check_single_node(const struct directory *directory, struct buf *error);

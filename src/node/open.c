@@ -749,6 +749,10 @@ static bool open_components(struct node *node, struct buf *error)
     open_health(node);
     if (!recover(node, start_us, error) || !directory_record_log(&node->directory, error))
         return false;
+    if (shard_members(node_shard(node, 0))->count == 1 &&
+        !shard_has_lost_rows(node_shard(node, 0)) &&
+        !directory_check_single_node(&node->directory, error))
+        return false;
     node->published = mem_zero(node->shard_count * sizeof(*node->published));
     open_membership(node);
     open_upgrade(node);

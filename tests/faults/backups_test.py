@@ -21,8 +21,8 @@ from data_files import flip, is_refused
 from following import FakeMaster, full_sync, string_item, wait_for_link
 from options import OPTIONS, built
 from preload import rule
-from quoin import (E, Server, ask, asks, die_with_parent, free_port, parse_info, program, same,
-                   wait_for)
+from quoin import (E, Server, StartFailed, ask, asks, die_with_parent, free_port, parse_info,
+                   program, same, wait_for)
 from resp import Error
 
 DATABASES = (0, 3, 15)
@@ -352,6 +352,22 @@ def test_a_restored_cluster_begins_a_new_chain_and_no_other_one_does(tmp_path):
             admin("backup", "-u", url(new), dest, "--full", "--keep", "1ms", code=0)
         for other in (old, stranger):
             assert "use another directory" in admin("backup", "-u", url(other), dest, code=1).stderr
+        admin("backup", "-u", url(stranger), dest, "--force", code=1)
+        same([backup(old, dest, *words)["is_full"] for words in (["--force"], [])], [True, False])
+
+
+def test_a_backup_of_many_shards_is_not_mixed_up_with_a_data_directory():
+    with Server(shards=40) as server, Server(start=False) as other, destination() as dest:
+        write(server, 1, 5)
+        for place in (dest, other.data):
+            backup(server, place)
+        with pytest.raises(StartFailed, match="is a backup"):
+            other.start()
+        for words, remedy in ((("restore", dest, "--dir", other.data), "choose another"),
+                              (("restore", dest, "--dir", "s3://b"), "on this machine"),
+                              (("backup", server.data, "-p", server.port), "choose another")):
+            assert remedy in admin(*words, code=2).stderr
+        restores_to(dest, content(server), "--shards", 1)
 
 
 def test_a_restore_neither_follows_the_old_master_nor_has_half_of_an_import():

@@ -182,6 +182,8 @@ def test_each_mistake_in_the_values_is_refused_by_name():
                           "shards=0": "shards", "secret=": "set secret",
                           "config.port=1": "remove config.port", "config.node=1": "config.node",
                           "config.requirepass=a": "into the Secret", "backup.to=/here": "backup",
+                          "config.maxmemroy=1": "no such directive", "backup.keep=week": "keep",
+                          "tls.authClients=true": "needs tls.secret", "storage.size=9GB": "size",
                           "backup.to=s3://b": "needs backup.secret",
                           "prometheus.monitor=true": "needs prometheus.secret"}.items():
         assert words in shell(f"helm template {REQUIRED},{values}", code=1), values

@@ -125,6 +125,22 @@ def test_a_single_founder_waits_while_the_file_allows_other_members(tmp_path):
         wait_for_voters(cluster, 1)
 
 
+def test_a_node_that_was_first_started_without_join_is_refused_unless_it_has_members():
+    with Cluster(1, count=2, start=False) as cluster:
+        first = cluster.make(1, [])
+        first.start().stop()
+        first.directives["join"] = seeds(cluster, 2)
+        with pytest.raises(StartFailed, match="empty directory"):
+            first.start()
+        del first.directives["join"]
+        cluster.start(1)
+        join(cluster, 2, 1)
+        wait_for_voters(cluster, 1, 2)
+        first.directives["join"] = seeds(cluster, 2)
+        cluster.restart(1, hard=False)
+        same(cluster.on_leader("SET", "k", "v"), b"OK")
+
+
 def test_a_node_with_another_secret_or_other_shards_does_not_join_and_logs_why():
     with Cluster(1, count=3) as cluster:
         join(cluster, 2, 1, cluster_secret="another")

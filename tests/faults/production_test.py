@@ -117,7 +117,7 @@ def presented(server, files):
 def test_changed_certificates_are_loaded_unless_they_are_bad(files, kind, reason):
     files.make_authority("other")
     files.make(kind, authority="other" if kind == "foreign" else "ca",
-               usage="serverAuth" if kind == "server" else None,
+               extension="extendedKeyUsage=serverAuth" if kind == "server" else None,
                days=(-2, -1) if kind == "expired" else (0, 2))
     with Cluster(1, tls_cluster="yes", **with_tls(files)) as nodes:
         install(files, kind, ["crt"] if kind == "half" else ["crt", "key"])
@@ -127,6 +127,15 @@ def test_changed_certificates_are_loaded_unless_they_are_bad(files, kind, reason
         install(files, "second")
         wait_for_end(nodes[1], "certificate-refused")
         same(presented(nodes[1], files), "second")
+
+
+def test_a_renewed_certificate_without_the_names_is_refused(files):
+    directives = with_tls(files)
+    files.make("used", extension="subjectAltName=DNS:db")
+    with Server(**directives) as server:
+        install(files, "second")
+        wait_for(lambda: "no subjectAltName" in server.log(), PATIENCE, "the refusal")
+        same(presented(server, files), "used")
 
 
 def test_a_certificate_is_near_its_end_in_the_last_fifth_of_its_life(files):

@@ -53,12 +53,12 @@ class Certificates:
         self.run("req", "-x509", *KEY, "-nodes", "-days", "2", "-subj", f"/CN={name}",
                  "-keyout", f"{name}.key", "-out", f"{name}.crt")
 
-    def make(self, name, authority="ca", password=None, days=(0, 2), usage=None):
+    def make(self, name, authority="ca", password=None, days=(0, 2), extension=None):
         """name.crt and name.key; the key is encrypted if a password is given. The certificate is
         valid between these numbers of days from now."""
         protection = ("-passout", f"pass:{password}") if password else ("-nodes",)
         self.run("req", *KEY, *protection, "-subj", f"/CN={name}", "-keyout", f"{name}.key",
-                 "-out", f"{name}.csr", *(("-addext", f"extendedKeyUsage={usage}") * bool(usage)))
+                 "-out", f"{name}.csr", *(("-addext", extension) * bool(extension)))
         begin, end = (time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() - 1 + 86400 * count))
                       for count in days)
         self.run("ca", "-config", "signing.cnf", "-batch", "-notext", "-md",

@@ -13,6 +13,7 @@ pytestmark = pytest.mark.quoin_only
 # The words in which the names of INFO and of /metrics may differ.
 UNIT_WORDS = set("quoin total count sum info bytes in seconds sec milliseconds ms usec us ratio "
                  "perc per second kbps s".split())
+NOT_IN_INFO = "_duration_seconds_(bucket|sum|count)$|_finding_|_disk_(read|written)_bytes"
 NUMBER = re.compile(r"-?[\d.]+%?")
 
 
@@ -59,8 +60,7 @@ def compare_with_info(server):
     that have no partner."""
     server.info()  # INFO counts itself only afterwards
     info, found = server.info(), scrape(server)
-    series = {key: stem(name_of(key)) for key in found
-              if not re.search("_duration_seconds_(bucket|sum|count)$", name_of(key))}
+    series = {key: stem(name_of(key)) for key in found if not re.search(NOT_IN_INFO, name_of(key))}
     assert len(series) > 300, series
     alone = []
     for line, field, value in fields_of(info):

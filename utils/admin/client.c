@@ -9,13 +9,7 @@
 #include "base/util/number.h"
 #include "wire.h"
 
-enum {
-
-    DEPTH_MAX = 16,
-    REPLY_LINE_MAX = 64 << 10,
-    TEXT_SIZE = 1024, /* of a command of client_call_text */
-    TEXT_WORDS_MAX = 32,
-};
+enum { DEPTH_MAX = 16, REPLY_LINE_MAX = 64 << 10 };
 
 const struct tool_option client_options[] = {
     {"-u", "URL", "redis[s]://[[USER:]PASSWORD@]HOST[:PORT]; default: 127.0.0.1:6379", false},
@@ -63,7 +57,9 @@ static bool receive_value(struct client *client, size_t *at, int depth, struct b
     }
     struct resp_item item;
     if (!resp_read(&rest, &item) || item.type > RESP_ARRAY || depth == DEPTH_MAX) {
-        buf_append_string(error, "the reply is not in the Redis protocol; see rediss:// for TLS");
+        buf_printf(error, "the reply is not in the Redis protocol; %s",
+                   client->url.has_tls ? "give the tls-port"
+                                       : "check the port, and see rediss:// for TLS");
         return false;
     }
     *at = client->input.size - rest.size;
@@ -147,6 +143,9 @@ static void append_login_advice(const struct client *client, struct buf *error)
         buf_printf(error, " Put the password into %s, or into the URL", client->password_variable);
     else if (is_missing)
         buf_append_string(error, " Put the password into REDISCLI_AUTH, or give -a");
+    else if (is_wrong && client->url.user.size == 0)
+        buf_append_string(error,
+                          " For another user than default, give --user, or USER:@ in the URL");
 }
 
 enum client_err client_exchange(struct client *client, struct bytes commands,
@@ -182,19 +181,21 @@ enum client_err client_call(struct client *client, const struct bytes *words, si
 enum client_err client_call_text(struct client *client, const struct client_reply **reply,
                                  struct buf *error, const char *format, ...)
 {
-    char text[TEXT_SIZE], *rest = NULL;
-    struct bytes words[TEXT_WORDS_MAX];
+    struct buf text = {0};
     size_t count = 0;
     va_list arguments;
     va_start(arguments, format);
-    int size = vsnprintf(text, sizeof(text), format, arguments);
+    buf_vprintf(&text, format, arguments);
     va_end(arguments);
-    ASSERT(size > 0 && size < TEXT_SIZE);
-    for (char *at = strtok_r(text, " ", &rest); at != NULL; at = strtok_r(NULL, " ", &rest)) {
-        ASSERT(count < TEXT_WORDS_MAX);
-        words[count++] = bytes_of_string(at);
+    struct bytes *words = mem_alloc((text.size / 2 + 1) * sizeof(*words));
+    for (struct bytes rest = buf_bytes(&text); rest.size > 0;) {
+        words[count] = bytes_take_until(&rest, ' ');
+        count += words[count].size > 0;
     }
-    return client_call(client, words, count, reply, error);
+    enum client_err err = client_call(client, words, count, reply, error);
+    mem_free(words);
+    buf_free(&text);
+    return err;
 }
 
 /* ---- the connection ---- */

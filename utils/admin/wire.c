@@ -13,6 +13,9 @@ static void append_system_error(struct buf *error)
 {
     if (errno == EAGAIN || errno == EINPROGRESS)
         buf_append_string(error, "no response in time; see --timeout");
+    else if (errno == ECONNREFUSED)
+        buf_append_string(error, "Connection refused; check the address, and in the log of the "
+                                 "server whether it is ready");
     else
         buf_append_string(error, errno == 0 ? "the server closed the connection" : strerror(errno));
 }

@@ -43,6 +43,8 @@ include /etc/quoin/conf.d/*.conf
 {{- fail (print "remove config." $name ": the chart sets this directive (see values.yaml)") }}
 {{- else if regexMatch "^user$|pass$|password$|auth$|secret|access-key" (lower $name) }}
 {{- fail (print "move config." $name " into the Secret: a ConfigMap is not confidential") }}
+{{- else if not (regexMatch (printf "(?im)^(# )?%s " $name) ($.Files.Get "directives.conf")) }}
+{{- fail (print "correct config." $name ": conf/quoin.conf has no such directive") }}
 {{- end }}
 {{- range ternary $value (list $value) (kindIs "slice" $value) }}
 {{ $name }} {{ include "quoin.directiveValue" . }}

@@ -72,6 +72,7 @@ struct tls_validity {
     int64_t lifetime_s;                /* of the certificate that ends first */
     bool is_trusted;                   /* An authority of the files has signed it. */
     bool suits_servers, suits_clients; /* by its key usage */
+    bool has_names;                    /* in a subjectAltName */
 };
 
 /* Returns all zero if the files cannot be loaded. Blocks on file I/O. */

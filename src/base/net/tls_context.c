@@ -19,6 +19,8 @@ static void append_openssl_reason(struct buf *error)
     const char *reason =
         ERR_SYSTEM_ERROR(code) ? strerror(ERR_GET_REASON(code)) : ERR_reason_error_string(code);
     buf_append_string(error, reason == NULL ? "unknown error of OpenSSL" : reason);
+    if (ERR_GET_LIB(code) == ERR_LIB_PEM && ERR_GET_REASON(code) == PEM_R_NO_START_LINE)
+        buf_append_string(error, "; expected PEM of this kind. Are the files swapped?");
     ERR_clear_error();
 }
 
@@ -109,6 +111,7 @@ static struct tls_validity validity_of(SSL_CTX *context)
     X509_STORE_CTX_set_verify_cb(check, accept_any_time);
     struct tls_validity validity = {.is_trusted = X509_verify_cert(check) == 1};
     X509 *own = SSL_CTX_get0_certificate(context);
+    validity.has_names = X509_get_ext_by_NID(own, NID_subject_alt_name, -1) >= 0;
     validity.suits_servers = X509_check_purpose(own, X509_PURPOSE_SSL_SERVER, 0) == 1;
     validity.suits_clients = X509_check_purpose(own, X509_PURPOSE_SSL_CLIENT, 0) == 1;
     chain = X509_STORE_CTX_get0_chain(check);

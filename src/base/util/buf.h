@@ -3,6 +3,8 @@
  * caller checks the admission limits (L12) before it fills a buffer. */
 #pragma once
 
+#include <stdarg.h>
+
 #include "base/util/bytes.h"
 
 struct buf {
@@ -35,6 +37,8 @@ static inline uint8_t *buf_extend(struct buf *buf, size_t more)
 void buf_append(struct buf *buf, struct bytes bytes);
 void buf_append_string(struct buf *buf, const char *text);
 void buf_printf(struct buf *buf, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void buf_vprintf(struct buf *buf, const char *format, va_list args)
+    __attribute__((format(printf, 2, 0)));
 
 /* Removes the first `count` bytes and moves the remaining ones to the start. O(remaining bytes). */
 void buf_consume(struct buf *buf, size_t count);

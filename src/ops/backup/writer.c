@@ -166,6 +166,7 @@ enum backup_err backup_writer_add_to_draft(struct backup_writer *writer,
     struct backup_draft *draft = &writer->manifest->draft;
     draft->chain = writer->chain;
     draft->chain.until_us = draft->chain.from_us;
+    draft->chain.base_file_count = draft->chain.file_count;
     memcpy(draft->positions, positions, draft->chain.shard_count * sizeof(*positions));
     return backup_manifest_write(writer->storage, writer->dir, writer->manifest, error);
 }

@@ -333,8 +333,11 @@ static void log_seeds(const struct formation_wait *wait)
     for (uint64_t seed = PEERS_FIRST_SEED; peers_status(options->peers, seed, &status); seed++) {
         if (status.error[0] != 0)
             log_write(options->log, LOG_LEVEL_NOTICE,
-                      "Waiting for a cluster. At %s:%u of the directive join: %s",
-                      status.member.host, status.member.port, status.error);
+                      "Waiting for a cluster. At %s:%u of the directive join: %s%s",
+                      status.member.host, status.member.port, status.error,
+                      strcasestr(status.error, "connection") == NULL
+                          ? ""
+                          : ". Give the client port of a running member, and use its tls-cluster");
     }
 }
 

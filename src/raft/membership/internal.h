@@ -114,7 +114,7 @@ const struct member *rejoin_find_successor(const struct membership *membership,
 
 void scaling_update_own_state(struct membership *membership);
 /* REQUIRES for both: this node leads shard 0. The second returns true if a transfer has begun. */
-void scaling_admit_applicants(struct membership *membership);
+void scaling_admit_new_nodes(struct membership *membership);
 bool scaling_hand_over_if_leaving(struct membership *membership);
 
 /* ---- addresses.c ---- */

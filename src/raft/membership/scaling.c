@@ -3,7 +3,7 @@
  * members above it are leaving.
  *
  * The leader of shard 0 derives each step from its file, and from the handshakes that the
- * applicants repeat. So another leader continues at any point. */
+ * new nodes repeat. So another leader continues at any point. */
 #include "raft/membership/cluster_list.h"
 #include "raft/membership/internal.h"
 
@@ -65,29 +65,29 @@ bool membership_awaits_own_removal(const struct membership *membership)
 
 /* ---- the leader of shard 0 ---- */
 
-static bool is_joining(const struct membership *membership, const struct member *applicant)
+static bool is_joining(const struct membership *membership, const struct member *new_node)
 {
     for (size_t i = 0; i < membership->joining_count; i++) {
         const struct member *joining = &membership->joining[i].member;
-        if (joining->node == applicant->node && member_has_same_address(joining, applicant))
+        if (joining->node == new_node->node && member_has_same_address(joining, new_node))
             return true;
     }
     return false;
 }
 
-/* An applicant with the number of a member is this member, or it rejoins (rejoin.c). */
-void scaling_admit_applicants(struct membership *membership)
+/* A new node with the number of a member is this member, or it rejoins (rejoin.c). */
+void scaling_admit_new_nodes(struct membership *membership)
 {
     const struct membership_options *options = &membership->options;
-    for (struct member applicant; peers_take_applicant(options->peers, &applicant);) {
-        if (members_find(membership_first_shard_members(membership), applicant.node) != NULL ||
-            is_joining(membership, &applicant))
+    for (struct member new_node; peers_take_new_node(options->peers, &new_node);) {
+        if (members_find(membership_first_shard_members(membership), new_node.node) != NULL ||
+            is_joining(membership, &new_node))
             continue;
         struct buf error = {0};
-        if (!membership_add_node(membership, membership->now_us, &applicant, &error))
+        if (!membership_add_node(membership, membership->now_us, &new_node, &error))
             log_write_limited(options->log, membership->now_us, LOG_LEVEL_WARNING,
                               "Membership: node %llu at %s:%u cannot join: %.*s",
-                              (ull)applicant.node, applicant.host, applicant.port, (int)error.size,
+                              (ull)new_node.node, new_node.host, new_node.port, (int)error.size,
                               (const char *)error.data);
         buf_free(&error);
     }

@@ -205,7 +205,7 @@ static void propose_changes(struct membership *membership)
         } else if (!scaling_hand_over_if_leaving(membership)) {
             drop_ended_remove_requests(membership);
             remove_leaving_node(membership);
-            scaling_admit_applicants(membership);
+            scaling_admit_new_nodes(membership);
             add_joining_node(membership);
             rejoin_step(membership);
             promote_learners(membership);

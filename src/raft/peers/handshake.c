@@ -336,7 +336,7 @@ static void on_proof(struct peers *peers, struct link *link, struct bytes payloa
     }
     struct hello hello = decode_greeting(link, true);
     claims_record(peers, &hello, &address, true);
-    seeds_record_applicant(peers, &hello, &address);
+    seeds_record_new_node(peers, &hello, &address);
     claims_record_rival(peers, &hello);
     enum hello_verdict verdict = handshake_check_dialler(peers, &hello, &view);
     if (verdict == HELLO_WELCOME && challenge_is_outdated(peers, link))

@@ -235,7 +235,7 @@ struct peers {
     size_t peer_count;
     size_t seed_count; /* The last peers are the seeds. */
     bool is_applying;
-    struct peers_claim applicants[MEMBERS_MAX];
+    struct peers_claim new_nodes[MEMBERS_MAX];
     /* The caller empties this list in every turn. So it never has more links than the peers had
      * then. */
     struct lost_link lost_links[PEERS_MAX * PEERS_CHANNELS];
@@ -310,8 +310,8 @@ bool seeds_are_needed(const struct peers *peers);
 /* REQUIRES for both: the other node has proved that it has the secret. */
 void seeds_record_answer(struct peers *peers, struct peer *seed, const struct hello *challenge,
                          struct peers_view view);
-void seeds_record_applicant(struct peers *peers, const struct hello *greeting,
-                            const struct member *address);
+void seeds_record_new_node(struct peers *peers, const struct hello *greeting,
+                           const struct member *address);
 
 /* ---- functions of views.c ---- */
 

@@ -246,7 +246,7 @@ void peers_set_applying(struct peers *peers, bool is_applying);
 bool peers_may_seeds_have_cluster(const struct peers *peers);
 /* Returns the number and the address of a node that has just applied, once for each handshake. It
  * may be a member already. */
-bool peers_take_applicant(struct peers *peers, struct member *out);
+bool peers_take_new_node(struct peers *peers, struct member *out);
 
 /* ---- receiving ---- */
 

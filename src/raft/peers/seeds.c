@@ -1,6 +1,6 @@
 /* How a new node and a cluster find each other. The node dials its seeds: addresses at which it
  * expects any member. A seed gets no link, but answers with its view. The node then dials these
- * members, which refuse it, and record it as an applicant for raft/membership/.
+ * members, which refuse it, and record it as a new node for raft/membership/.
  *
  * A seed is a peer with a number that no node has. So it shares the lookup of names, the delays and
  * the handshake with the other peers. */
@@ -8,7 +8,7 @@
 
 #include "raft/peers/internal.h"
 
-enum { APPLICATION_US = 3 * DIAL_MAX_US }; /* An applicant that still runs has dialled again. */
+enum { APPLICATION_US = 3 * DIAL_MAX_US }; /* A new node that still runs has dialled again. */
 
 /* ---- the new node ---- */
 
@@ -64,15 +64,15 @@ void seeds_record_answer(struct peers *peers, struct peer *seed, const struct he
 
 /* ---- the members ---- */
 
-void seeds_record_applicant(struct peers *peers, const struct hello *greeting,
-                            const struct member *address)
+void seeds_record_new_node(struct peers *peers, const struct hello *greeting,
+                           const struct member *address)
 {
     if (!greeting->is_applying || address->host[0] == 0 || address->port == 0 ||
         hello_check(greeting, &peers->self) != HELLO_WELCOME)
         return;
-    struct peers_claim *claim = &peers->applicants[0];
+    struct peers_claim *claim = &peers->new_nodes[0];
     for (size_t i = 1; i < MEMBERS_MAX && claim->member.node != greeting->from_node; i++) {
-        struct peers_claim *other = &peers->applicants[i];
+        struct peers_claim *other = &peers->new_nodes[i];
         if (other->member.node == greeting->from_node || other->last_us < claim->last_us)
             claim = other;
     }
@@ -80,11 +80,11 @@ void seeds_record_applicant(struct peers *peers, const struct hello *greeting,
     claim->member.node = greeting->from_node;
 }
 
-bool peers_take_applicant(struct peers *peers, struct member *out)
+bool peers_take_new_node(struct peers *peers, struct member *out)
 {
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
-        struct peers_claim claim = peers->applicants[i];
-        peers->applicants[i] = (struct peers_claim){0};
+        struct peers_claim claim = peers->new_nodes[i];
+        peers->new_nodes[i] = (struct peers_claim){0};
         *out = claim.member;
         if (claim.member.node != 0 && peers->now.boot_us - claim.last_us < APPLICATION_US)
             return true;

@@ -78,6 +78,8 @@ static bool load_changed_files(struct acceptor *acceptor, struct buf *error)
         problem = "its usage must allow serverAuth, and with tls-cluster also clientAuth";
     else if (!validity.is_trusted && links_use_tls(config))
         problem = "no authority of tls-ca-cert-file has signed it, so other nodes would refuse it";
+    else if (!validity.has_names && acceptor->certificates.validity.has_names)
+        problem = "unlike the old one, it has no subjectAltName, so clients would refuse it";
     if (problem == NULL)
         return tls_settings_load(acceptor, true, error);
     buf_printf(error, "tls-cert-file '%s': %s", files.cert_file, problem);

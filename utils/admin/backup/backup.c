@@ -12,6 +12,7 @@
 #include "commands.h"
 #include "copy.h"
 #include "base/os/lock.h"
+#include "ops/backup/reader.h"
 #include "prune.h"
 #include "times.h"
 
@@ -91,6 +92,27 @@ static void print_result(const struct copy *copy)
     json_end(&json, '}');
 }
 
+/* Otherwise this run would report a new base that cannot be restored. */
+static enum backup_err drop_draft_if_damaged(struct copy *copy, struct buf *error)
+{
+    struct backup_chain *draft = &copy->manifest.draft.chain;
+    struct backup_reader reader;
+    enum backup_err err = BACKUP_OK;
+    backup_reader_init(&reader, copy->writer.storage, copy->writer.dir, draft);
+    while (err == BACKUP_OK && backup_reader_has_file(&reader)) {
+        err = backup_reader_read_file(&reader, error);
+        tool_progress(copy->tool, "verifying the interrupted base", reader.size, draft->size);
+    }
+    backup_reader_fini(&reader);
+    if (err != BACKUP_DAMAGED)
+        return err;
+    tool_note(copy->tool, "%.*s; taking a new base", (int)error->size, (const char *)error->data);
+    buf_clear(error);
+    draft->number = 0;
+    copy->needs_base = true;
+    return backup_manifest_write(copy->writer.storage, copy->writer.dir, &copy->manifest, error);
+}
+
 /* Reads the manifest, and deletes what an interrupted backup has left. */
 static enum tool_exit prepare_directory(struct copy *copy, struct buf *error)
 {
@@ -110,6 +132,8 @@ static enum tool_exit prepare_directory(struct copy *copy, struct buf *error)
         if (backup_manifest_write(storage, dir, manifest, error) != BACKUP_OK)
             return TOOL_UNABLE;
     }
+    if (drop_draft_if_damaged(copy, error) != BACKUP_OK)
+        return TOOL_UNABLE;
     if (manifest->chain_count > 0 &&
         !prune_finds_all_files(storage, dir, &manifest->chains[manifest->chain_count - 1])) {
         tool_note(copy->tool, "%s: files of the last backup are missing; taking a new base", dir);
@@ -146,6 +170,11 @@ static bool lock_dest(const struct dest *dest, uint64_t pause_us, struct lock **
                       struct buf *error)
 {
     struct disk *disk = disk_real();
+    if (is_data_directory(dest->dir)) {
+        buf_printf(error, "%s is the data directory of a server; choose another directory",
+                   dest->dir);
+        return false;
+    }
     if (dest->bucket != NULL ? !bucket_lock(dest->bucket, pause_us / SECOND_US)
                              : disk_make_dir(disk, dest->dir) != DISK_OK) {
         buf_printf(error, "%s: %s", dest->dir, backup_storage_reason(dest->storage));
@@ -176,6 +205,7 @@ static enum tool_exit run(struct tool *tool)
     enum tool_exit code = TOOL_UNABLE;
     copy->tool = tool;
     copy->needs_base = tool_option(tool, "--full") != NULL;
+    copy->may_return = tool_option(tool, "--force") != NULL;
     backup_writer_init(&copy->writer, dest.storage, dest.dir, &copy->manifest);
     source_add_addresses(&copy->source, tool_option(tool, "--nodes"));
     if (read_duration(tool, "--keep", &copy->keep_us, &error) &&
@@ -203,6 +233,7 @@ static const struct tool_option options[] = {
     {.name = "--follow", .help = "continue to copy new changes, until SIGINT or SIGTERM"},
     {.name = "--interval", .value = "DURATION", .help = "the pause of --follow (default: 1s)"},
     {.name = "--full", .help = "copy all data again, as a new base"},
+    {.name = "--force", .help = "take DEST back from a restored copy of this cluster"},
     {.name = "--keep",
      .value = "DURATION",
      .help = "delete what only older restores need, as in 7d"},

@@ -6,6 +6,7 @@
 #include "../s3/bucket.h"
 #include "base/os/path.h"
 #include "base/util/mem.h"
+#include "prune.h"
 #include "raft/membership/identity.h"
 
 /* A mistyped URL must not become a directory on this machine. */
@@ -17,7 +18,8 @@ bool dest_open(struct dest *dest, struct tool *tool, struct disk *disk)
         name.size--;
     bool is_bucket = bytes_start_with(name, BYTES_LITERAL("s3://"));
     const char *colon = strstr(tool->operand, ":/");
-    if (is_bucket ? colon[3] == '/' : colon != NULL && colon + 1 == strchr(tool->operand, '/')) {
+    if (bytes_start_with(name, BYTES_LITERAL("s3//")) ||
+        (is_bucket ? colon[3] == '/' : colon != NULL && colon + 1 == strchr(tool->operand, '/'))) {
         tool_fail(tool, TOOL_UNABLE, "'%s' is neither a directory nor s3://BUCKET/PREFIX",
                   tool->operand);
         return false;
@@ -37,7 +39,7 @@ void dest_close(struct dest *dest)
     mem_free(dest->dir);
 }
 
-static bool is_data_directory(const char *dir)
+bool is_data_directory(const char *dir)
 {
     char *path = path_new(dir, IDENTITY_FILE);
     bool has_identity = access(path, F_OK) == 0;
@@ -55,6 +57,8 @@ enum backup_err read_complete_manifest(const struct dest *dest, struct backup_ma
                    "; this is the data directory of a server, and not a backup. To check it, run "
                    "quoin-admin inspect %s",
                    dir);
+    else if (err == BACKUP_ABSENT && !prune_finds_chains(dest->storage, dir))
+        buf_append_string(error, "; there is no backup. Give the DEST of quoin-admin backup");
     if (err != BACKUP_OK || out->chain_count > 0)
         return err;
     buf_printf(error, "%s: the first backup has not been completed", dir);

@@ -17,6 +17,8 @@ struct dest {
 MUST_USE bool dest_open(struct dest *dest, struct tool *tool, struct disk *disk);
 void dest_close(struct dest *dest);
 
+bool is_data_directory(const char *dir); /* of a server */
+
 /* Like backup_manifest_read, but a manifest without a chain is BACKUP_ABSENT. The caller calls
  * backup_manifest_fini in each case. */
 MUST_USE enum backup_err read_complete_manifest(const struct dest *dest,

@@ -7,7 +7,6 @@
 
 #include "base/codec/cluster_id.h"
 #include "base/util/mutants.h"
-#include "prune.h"
 
 /* --follow writes up to one file per interval. A new base limits the size of a directory. */
 enum { LOG_FILES_MAX = 100 * 1000 };
@@ -39,8 +38,9 @@ static enum copy_result check_cluster(const struct copy *copy, bool continues, s
     const struct backup_chain *newest = newest_chain(copy);
     if (newest->cluster_id == cut->cluster_id && newest->shard_count == cut->shard_count)
         return COPY_DONE;
-    bool is_successor = cluster_ids_are_related(newest->cluster_id, cut->cluster_id);
-    for (size_t i = 0; i < BACKUP_FORMER_MAX; i++)
+    bool is_related = cluster_ids_are_related(newest->cluster_id, cut->cluster_id);
+    bool is_successor = is_related;
+    for (size_t i = 0; i < BACKUP_FORMER_MAX && !copy->may_return; i++)
         is_successor &= copy->manifest.former_ids[i] != cut->cluster_id;
     if (is_successor && !continues)
         return COPY_DONE;
@@ -49,6 +49,8 @@ static enum copy_result check_cluster(const struct copy *copy, bool continues, s
         "%s has the backup of cluster %016" PRIx64 ", but %s belongs to cluster %016" PRIx64 "%s",
         copy->writer.dir, newest->cluster_id, client_address(copy->source.client), cut->cluster_id,
         is_successor ? ", which was restored or recovered" : "; use another directory");
+    if (is_related && !is_successor)
+        buf_append_string(error, ", or give --force if the other cluster is only a copy");
     return is_successor ? COPY_GAP : COPY_PROBLEM;
 }
 
@@ -215,8 +217,7 @@ static enum copy_result resume_base(struct copy *copy, struct buf *error)
     const struct backup_draft *draft = &copy->manifest.draft;
     const struct source_cut *cut = &copy->source.cut;
     if (draft->chain.number == 0 || draft->chain.cluster_id != cut->cluster_id ||
-        draft->chain.shard_count != cut->shard_count ||
-        !prune_finds_all_files(copy->writer.storage, copy->writer.dir, &draft->chain))
+        draft->chain.shard_count != cut->shard_count)
         return COPY_GAP;
     uint32_t shard = 0;
     struct buf key = {0};

@@ -18,6 +18,7 @@ struct copy {
     struct source source;
     struct backup_manifest manifest;
     struct backup_writer writer;
+    bool may_return;  /* A former cluster of the backup may follow its successor. */
     bool needs_base;  /* cleared when a base is committed */
     uint64_t keep_us; /* An older base is followed by a new one. 0: no limit. */
     /* The entries that were received last, for the next commit. */

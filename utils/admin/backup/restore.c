@@ -7,12 +7,14 @@
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "../json.h"
 #include "base/util/mem.h"
 #include "ops/backup/fold.h"
 #include "ops/backup/reader.h"
 #include "commands.h"
+#include "prune.h"
 #include "base/os/clock.h"
 #include "base/os/disk_read_only.h"
 #include "base/os/lock.h"
@@ -109,6 +111,10 @@ static char *resolve_existing_part(const char *path)
 /* A server in the backup would hold its LOCK, and be copied or deleted together with the backup. */
 static enum tool_exit check_is_outside_of_backup(struct restoration *work)
 {
+    if (strstr(work->dir, "://") != NULL) {
+        buf_append_string(&work->error, "--dir must be the new data directory on this machine");
+        return TOOL_UNABLE;
+    }
     const char *dest = work->tool->operand;
     char *outer = realpath(dest, NULL), *inner = resolve_existing_part(work->dir);
     size_t size = outer == NULL ? 0 : strlen(outer);
@@ -116,6 +122,11 @@ static enum tool_exit check_is_outside_of_backup(struct restoration *work)
                      (inner[size] == 0 || inner[size] == '/');
     free(outer);
     free(inner);
+    if (access(work->dir, R_OK | X_OK) == 0 &&
+        prune_finds_chains(backup_storage_of_disk(disk_real()), work->dir)) {
+        is_inside = true;
+        dest = work->dir;
+    }
     if (!is_inside)
         return TOOL_OK;
     buf_printf(&work->error, "--dir: %s is inside the backup %s; choose another directory",

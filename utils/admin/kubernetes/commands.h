@@ -3,4 +3,5 @@
 
 #include "../tool.h"
 
-extern const struct tool_command replicas_command, first_start_command;
+extern const struct tool_command replicas_command;
+extern const struct tool_command first_start_command;

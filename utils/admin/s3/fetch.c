@@ -98,6 +98,8 @@ void fetch_append_reason(const struct fetch *fetch, struct buf *out)
     static const char *const names[] = {"Code", "Message"};
     if (fetch->status == 0) {
         buf_append_string(out, fetch->failure);
+        if (strstr(fetch->failure, "wrong version number") != NULL)
+            buf_append_string(out, "; the endpoint may need http:// instead of https://");
         return;
     }
     buf_printf(out, "HTTP status %ld", fetch->status);
