@@ -77,7 +77,8 @@ def is_killed_after(count, step, source, target, *options):
 
 def test_the_tool_is_killed_after_each_change_and_is_run_again():
     ports = [free_port()]  # The second writer must not reach Quoin before it follows.
-    with master_of(debian_redis()) as redis, Server(sentinel_port=free_port()) as quoin, \
+    with master_of(debian_redis(), appendonly="yes") as redis, \
+            Server(sentinel_port=free_port()) as quoin, \
             Proxy(redis) as old, Proxy(quoin) as new, \
             Counting(lambda: [redis.port]) as first, \
             Counting(lambda: ports, 10 ** 9) as second:
@@ -229,7 +230,8 @@ def test_clients_of_sentinel_move_to_a_cluster_that_loses_a_node_and_back():
             counting.wait_for_steps(10)
             migrate("follow", nodes[other], old, "--force")
             migrate("follow", nodes[one], old)
-            migrate("switch", nodes[one], old)
+            refused("switch", nodes[one], old, "appendonly yes", code=3)
+            migrate("switch", nodes[one], old, "--force")
             counting.wait_for_steps(10)
             same(named(), [redis.port])
         counting.check_at(redis)

@@ -290,7 +290,7 @@
     /* A backup needs one node that has the whole log since its last round. */                     \
     X(backups_use_one_archive)                                                                     \
     /* A base that is resumed lacks the changes of its first rows. */                              \
-    X(resumed_bases_skip_the_log)                                                                  \
+    X(backups_resume_without_log)                                                                  \
     /* A node that has received a snapshot deletes the older files of its archive. */              \
     X(backups_lose_files_before_gaps)                                                              \
     /* A restored cluster and the old one both serve clients after they have met. */               \

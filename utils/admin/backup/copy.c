@@ -226,7 +226,7 @@ static enum copy_result resume_base(struct copy *copy, struct buf *error)
     enum copy_result result = err == BACKUP_DAMAGED ? COPY_GAP : result_of_files(err);
     memcpy(copy->positions, draft->positions, sizeof(copy->positions));
     if (result == COPY_DONE)
-        result = NODE_MUTANT(resumed_bases_skip_the_log) ? learn_positions(copy, error)
+        result = NODE_MUTANT(backups_resume_without_log) ? learn_positions(copy, error)
                                                          : add_log(copy, error);
     if (result == COPY_DONE) {
         tool_note(copy->tool, "resuming an interrupted base after %" PRIu64 " bytes",

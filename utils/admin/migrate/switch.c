@@ -61,8 +61,14 @@ static bool plan_for_clients(struct switchover *switchover)
             return false;
         switchover->source_will_follow |= number_of(port) != 0;
     }
-    return !switchover->source_will_follow ||
-           follow_check_tls(source, &switchover->migration->target);
+    struct migration *migration = switchover->migration;
+    if (switchover->source_will_follow && side_reports(&migration->target, "aof_enabled", "0") &&
+        !migration->is_forced)
+        return failure_set(&migration->failure, TOOL_NEEDS_FORCE,
+                           "Quoin will follow %s, which has no AOF, so a crash of it would lose "
+                           "writes on both sides. Set appendonly yes there; --force takes the risk",
+                           side_address(&migration->target));
+    return !switchover->source_will_follow || follow_check_tls(source, &migration->target);
 }
 
 static bool open_group(struct switchover *switchover)
@@ -279,11 +285,6 @@ static bool move_clients(struct switchover *switchover)
         comparison_note_result(switchover->comparison);
     if (switchover->source_will_follow)
         tool_note(migration->tool, "Quoin now follows %s, so that its sentinel-port names it",
-                  side_address(target));
-    if (side_reports(target, "aof_enabled", "0") && !side_is_quoin(target))
-        tool_note(migration->tool,
-                  "%s has no AOF, so a crash loses writes, also those before the switch. Send it "
-                  "BGSAVE, or set appendonly yes",
                   side_address(target));
     return migration_print_switched(migration);
 }
