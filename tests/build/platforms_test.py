@@ -2,6 +2,7 @@
 
 import glob
 import os
+import re
 import shutil
 import signal
 import urllib.error
@@ -37,7 +38,9 @@ def library_headers(tmp_path):
 
 
 def check_syntax(compiler, *flags):
-    ours = make("cflags", f"CC={compiler}")[0].split()
+    # The flags of libcurl name the folder that also has the C library of the host.
+    ours = re.sub(r"-isystem /usr/include/\S+-linux-gnu ", "",
+                  make("cflags", f"CC={compiler}")[0]).split()
     done = run(compiler, *ours, *flags, "-Werror", "-fsyntax-only", *SOURCES)
     assert SOURCES and done.returncode == 0, done.stderr[:8000]
 

@@ -171,6 +171,7 @@ def test_the_rules_and_the_guide_name_only_metrics_that_exist():
     with Server(http_port=free_port()) as replica, replica.client() as client:
         same(client("REPLICAOF", "127.0.0.1", free_port()), b"OK")
         wait_for(lambda: scrape(replica).get("quoin_slave_priority") == 0, PATIENCE, "a replica")
+        wait_for(lambda: "quoin_finding_severity" in map(name_of, scrape(replica)), PATIENCE)
         names = set(map(name_of, scrape(replica)))
 
     def find_missing():

@@ -7,11 +7,13 @@ import http.client
 import http.server
 import json
 import os
+import re
 import threading
 
 import boto3
 import pytest
 
+import readme
 from admin import admin, admin_json
 from options import ROOT
 from programs import Background
@@ -130,6 +132,19 @@ def test_a_chain_is_continued_restored_and_dropped(bucket, node):
     for _ in range(2):
         bucket.back_up(node, "--full", "--keep", "1ms")
     same(bucket.names(), ["MANIFEST", "chain-00000002/00000001", "chain-00000003/00000001"])
+
+
+def test_the_unit_of_the_timer_works_with_the_file_of_the_guide(bucket, node):
+    variables = dict(re.findall(r"^([A-Z_]+)=(.*)", readme.text("conf/guide/backup.md"), re.M))
+    command = re.search("ExecStart=@BINDIR@/quoin-admin (.*)",
+                        readme.text("conf/service/quoin-backup.service"))[1]
+    bucket.dest = f"s3://{bucket.name}/quoin"
+    arguments = variables["ARGUMENTS"].replace("s3://backups/quoin", bucket.dest)
+    with node.client() as client:
+        ask(client, "ACL SETUSER copier on >PASSWORD +backup %R~*", "OK")
+    admin(*command.replace("$ARGUMENTS", arguments).split(), "-p", node.port, code=0,
+          env=bucket.env | variables)
+    same(bucket.restored_value(), b"first")
 
 
 def test_each_request_is_repeated_after_an_error_and_after_a_lost_reply(bucket, node):

@@ -1,6 +1,7 @@
 #include "raft/membership/formation.h"
 
 #include "base/codec/fields.h"
+#include "base/os/disk_read_only.h"
 #include "base/util/prng.h"
 #include "base/util/steps.h"
 #include "raft/membership/cluster_list.h"
@@ -253,7 +254,7 @@ static bool has_too_few_founders(const struct formation_wait *wait)
 {
     const struct formation_options *options = &wait->options;
     return options->node_max_file != NULL &&
-           wait->listed.count < cluster_list_founders_min(options->disk, options->node_max_file);
+           wait->listed.count < cluster_list_founders_min(disk_read_only(), options->node_max_file);
 }
 
 bool formation_may_found_cluster(const struct formation_wait *wait)
