@@ -63,7 +63,7 @@ def test_keys_are_copied_from_redis_and_a_wrong_password_is_an_error():
             redis.Redis(port=old.port, password="old") as source, \
             redis.Redis(port=new.port, password="new") as target:
         source.mset({f"key '{number}\"": number for number in range(250)})
-        line = readme.example("migrate", source=("-p 6379", f"-p {old.port}"),
+        line = readme.example("--scan |", source=("-p 6379", f"-p {old.port}"),
                               target=(" 7000 ", f" {new.port} "))
         with_password = line.replace(" keys", " auth new keys")
         assert shell(line, REDISCLI_AUTH="old").returncode != 0
@@ -78,7 +78,7 @@ def test_the_certificates_of_the_example_serve_clients_and_nodes():
         for words in ("-out ca.crt", "-out quoin.csr", "-out quoin.crt"):
             same(shell(readme.example(words), directory).returncode, 0)
         server = readme.example("--tls-port", port=("6379", port), line=("\\\n", ""), end=("&", ""))
-        client = readme.example("redis-cli --tls", command=(" ping", ""))
+        client = readme.example("--key quoin.key ping", command=(" ping", ""))
         words = [f"{directory}/{word}" if word.endswith((".crt", ".key")) else word
                  for word in shlex.split(server)[1:]]
         with Background(program("quoin"), *words, "--dir", f"{directory}/data"):

@@ -78,8 +78,8 @@ const char *hello_verdict_text(enum hello_verdict verdict)
         [HELLO_WRONG_NODE] = "the dialled address belongs to another node id",
         [HELLO_WRONG_STORE] = "the dialled node has another store id: its directory is new",
         [HELLO_NOT_A_MEMBER] = "the dialling node is not a member of the cluster (RAFT ADD)",
-        [HELLO_STORE_DIFFERS] = "the dialling node has another store id than the member; a new "
-                                "node needs an unused number",
+        [HELLO_STORE_DIFFERS] =
+            "the dialling node has another store id than the member; a new node needs a new number",
         [HELLO_DIAL_REQUEST] = "dial request: the node with the smaller id dials",
         [HELLO_STALE] = "a newer link exists",
         [HELLO_SECRET_DIFFERS] = "different cluster-secret",
