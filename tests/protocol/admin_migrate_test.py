@@ -129,7 +129,7 @@ def test_neither_a_second_target_nor_a_former_replica_gets_the_writes():
             migrate("follow", redis, target)
         call(former, "REPLICAOF", "NO", "ONE")
         refused("follow", former, quoin, "follows another server", code=3)
-        call(quoin, "CONFIG", "SET", "min-replicas-to-write", 1)
+        call(quoin, "CONFIG", "SET", "min-replicas-to-write", 3)
         refused("switch", redis, quoin, "would refuse writes")
         call(quoin, "CONFIG", "SET", "min-replicas-to-write", 0)
         migrate("switch", redis, quoin)

@@ -212,7 +212,7 @@ def test_invalid_files_are_refused_and_the_old_ones_stay(server):
     with server.client() as plain:
         for name, value, why in (
                 ("tls-cert-file", FILES["none.crt"], "No such file or directory"),
-                ("tls-cert-file", FILES["empty.crt"], "no start line"),
+                ("tls-cert-file", FILES["empty.crt"], "no start line…"),
                 ("tls-key-file", FILES["other.key"], "key values mismatch"),
                 ("tls-ca-cert-file", FILES["none.crt"], "No such file or directory"),
                 ("tls-dh-params-file", FILES["none.pem"], "No such file or directory"),
