@@ -182,12 +182,21 @@ static bool begin_pass(struct conversion *conversion)
     return true;
 }
 
+/* A conversion is the only change that passes a lock. The steps of the participant wait for it. */
+static void note_changed_key_row(const struct conversion *conversion, struct found_value at)
+{
+    struct exec_shard *es = conversion->rows.es;
+    if (locking_is_key_locked(es, at.keyspace, buf_bytes(&conversion->key.name)))
+        es->locks.converted_index = cache_last_change_index(es->cache);
+}
+
 static bool convert_frozen_value(struct conversion *conversion, struct found_value at)
 {
     struct exec_shard *es = conversion->rows.es;
     open_entry_begin(es);
     if (object_is_paged(at.object)) {
         cache_remove_index(es->cache, at.keyspace, at.object);
+        note_changed_key_row(conversion, at);
         es->exec->counters.index_removals++;
         become_idle(conversion);
         return true;
@@ -247,6 +256,7 @@ static bool finish_index(struct conversion *conversion, struct found_value at)
     cache_finish_index(es->cache, at.keyspace, at.object,
                        paged_builder_finish(conversion->builder));
     conversion->builder = NULL;
+    note_changed_key_row(conversion, at);
     es->exec->counters.index_builds++;
     propose_changes(conversion);
     become_idle(conversion);

@@ -862,7 +862,7 @@ static uint64_t find_change_index(const struct object_cache *cache, struct txn_l
 
 /* The participant must not show or keep a change that another leader may replace: its transaction
  * commits in another log. A lock of a service covers several keys, so it waits for all earlier
- * changes. */
+ * changes, and for later conversions of locked keys. */
 static bool has_unapplied_keys(struct step *step, const struct object_cache *cache)
 {
     struct txn_lock lock;
@@ -870,9 +870,12 @@ static bool has_unapplied_keys(struct step *step, const struct object_cache *cac
         step->input.last_change_index = cache_last_change_index(cache) + 1;
     if (cache_last_change_index(cache) == 0)
         return false;
+    uint64_t earlier = step->input.last_change_index - 1,
+             converted = step->es->locks.converted_index;
+    uint64_t service_index = converted > earlier ? converted : earlier;
     for (struct bytes rest = buf_bytes(&step->input.locks); txn_lock_next(&rest, &lock);) {
-        uint64_t index = keyspace_is_of_service(lock.keyspace) ? step->input.last_change_index - 1
-                                                               : find_change_index(cache, lock);
+        uint64_t index =
+            keyspace_is_of_service(lock.keyspace) ? service_index : find_change_index(cache, lock);
         bool is_ignored = NODE_MUTANT(txn_participant_reads_uncommitted) && !lock.is_exclusive;
         if (index > cache->released && !is_ignored)
             return true;

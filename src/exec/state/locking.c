@@ -253,6 +253,7 @@ void locking_wake_late_users(struct exec *exec)
 void locking_wake_users(struct exec_shard *es)
 {
     struct list *at, *after;
+    es->locks.converted_index = 0; /* The next leader may replace this entry. */
     LIST_FOR_EACH(at, after, &es->exec->locking.waiting) {
         if (user_of_waiting(at)->es == es)
             wake_user(user_of_waiting(at));

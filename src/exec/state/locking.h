@@ -38,6 +38,7 @@ struct shard_locks {
      * looked. */
     bool has_progress;
     struct txn_age progress;
+    uint64_t converted_index; /* the last entry that has changed the page index of a locked key */
 };
 
 struct locking {
