@@ -6,12 +6,14 @@ import http.client
 import os
 import threading
 
+import pytest
+
 from admin import admin_json, url
-from cluster import shard_line
+from cluster import Cluster, shard_line
 from managing_queues import (ARN, PATIENCE, change, create, depth, drain, make_dead_letters, names,
                              receive, redrive, refuse, send, sqs, start_task, wait_for_task)
 from observing import plain
-from quoin import E, Server, ask, same, wait_for
+from quoin import E, Server, ask, refuse_writes, same, wait_for
 from sqs import SqsCluster, retried
 
 SHARDS = 16
@@ -90,6 +92,86 @@ def test_queues_that_began_in_the_first_shard_stay_there_until_a_restore_spreads
                 wait_for_task(client, "dead")
                 same(sorted(drain(client, "jobs")), ["a", "b"])
                 same(shards_of_messages(restored, client, "jobs"), [shard_of("jobs")])
+
+
+def use_in_multi(client, source, target):
+    replies = client.pipeline(("MULTI",), *[("SQS", "SendMessage", name, "MessageBody", "new")
+                                            for name in (source, target)], ("EXEC",))
+    same(["MessageId" in reply for reply in plain(replies[-1])], [True, True])
+    return ["new", "poison"], ["dead", "new"]
+
+
+def use_in_script(client, source, target):
+    same(client("EVAL", "for i = 1, 2 do redis.call('SQS', 'SendMessage', ARGV[i], "
+                "'MessageBody', 'new') end return 1", 0, source, target), 1)
+    return ["new", "poison"], ["dead", "new"]
+
+
+def use_for_dead_letter(client, source, target):
+    same(receive(client, source), [])
+    return [], ["dead", "poison"]
+
+
+def use_for_task(client, source, target):
+    start_task(client, target)
+    wait_for_task(client, target)
+    return ["dead", "poison"], []
+
+
+@pytest.mark.parametrize("shards", [1, SHARDS])
+def test_a_transaction_may_be_the_first_use_of_restored_queues(shards):
+    """A queue needs its page index, for which a task that holds the shard could not wait."""
+    uses = [(use, f"jobs{number}", f"dead{number}") for number, use in
+            enumerate([use_in_multi, use_in_script, use_for_dead_letter, use_for_task] * 3)]
+    with Server() as server, server.client(protocol=3) as client:
+        for _, source, target in uses:
+            make_dead_letters(client, source, target, ["dead"])
+            send(client, source, ["poison"])
+            receive(client, source, "VisibilityTimeout", 0)
+        dest = os.path.join(server.directory, "backup")
+        admin_json("backup", "-u", url(server), dest)
+        with Server(start=False, shards=shards) as restored:
+            admin_json("restore", dest, "--dir", restored.data, "--shards", str(shards))
+            with restored.start().client(protocol=3) as client:
+                expected = [use(client, *queues) for use, *queues in uses]
+                for (_, source, target), bodies in zip(uses, expected):
+                    change(client, source, RedrivePolicy="")
+                    same((sorted(drain(client, source)), sorted(drain(client, target))), bodies)
+
+
+def test_a_long_restored_queue_keeps_its_orders_and_is_emptied_while_writes_are_refused():
+    bodies = [str(number) for number in range(3000)]
+    with Server() as server, server.client(protocol=3) as client, Server(start=False) as restored:
+        for name in ("jobs", "jobs.fifo"):
+            create(client, name)
+            send(client, name, bodies)
+        hidden = [message for _ in range(50)
+                  for message in receive(client, "jobs", "VisibilityTimeout", 3600)]
+        dest = os.path.join(server.directory, "backup")
+        admin_json("backup", "-u", url(server), dest)
+        admin_json("restore", dest, "--dir", restored.data)
+        with restored.start().client(protocol=3) as client:
+            refuse_writes([restored])
+            same(drain(client, "jobs.fifo"), bodies)
+            same(sorted(drain(client, "jobs") + [message["Body"] for message in hidden]),
+                 sorted(bodies))
+
+
+def test_the_list_of_queues_gets_and_loses_its_page_index_while_transactions_lock_it():
+    with Cluster(3, shards=4, zset_max_listpack_entries=0) as cluster, cluster.stable_leaders(), \
+            cluster[1].client(protocol=3) as client:
+        created = []
+
+        def create_and_count(field):
+            created.append(f"{len(created):080}")
+            create(client, created[-1])
+            return sum(int(cluster[number].info("all")[field]) for number in cluster.formed)
+
+        for count in range(1, 11):
+            for size, field in ((1, "page_index_builds"), ("1gb", "page_index_removals")):
+                ask(client, ("CONFIG", "SET", "paged-value-min", size), "OK")
+                wait_for(lambda: create_and_count(field) >= count, what=field)
+        same(len(names(client)), min(len(created), 1000))
 
 
 def test_a_long_poll_goes_on_after_dead_letters_and_wakes_the_poll_of_their_target():

@@ -267,13 +267,12 @@ void cache_set_paging_policy(struct object_cache *cache, const struct paging_pol
 static bool may_convert(const struct object_cache *cache, uint8_t type)
 {
     return cache->pages->policy.converts && !cache->is_replica && type != TYPE_STRING &&
-           type_of(type)->paged != NULL;
+           type_of(type)->paged != NULL && !type_is_always_paged(type);
 }
 
 bool cache_needs_index_first(const struct object_cache *cache, uint8_t type, uint64_t size)
 {
-    return may_convert(cache, type) &&
-           (size >= cache->pages->policy.cache_min || type_is_always_paged(type));
+    return may_convert(cache, type) && size >= cache->pages->policy.cache_min;
 }
 
 bool cache_should_convert(const struct object_cache *cache, uint8_t type, uint64_t size,
@@ -281,8 +280,6 @@ bool cache_should_convert(const struct object_cache *cache, uint8_t type, uint64
 {
     if (!may_convert(cache, type))
         return false;
-    if (type_is_always_paged(type))
-        return !has_index;
     return has_index ? size < cache->pages->policy.kept_min : size >= cache->pages->policy.cold_min;
 }
 

@@ -43,9 +43,8 @@ static uint8_t *append_row_with_key(struct buf *rows, enum row_op op, uint32_t k
     return at + ROWS_HEADER_SIZE + key_size;
 }
 
-static void append_index(struct buf *rows, const struct value *value)
+static void append_index(struct buf *rows, const struct paged *paged)
 {
-    const struct paged *paged = type_of(value->type)->paged->paged_of(value);
     size_t roots_begin = rows->size;
     paged_encode(paged, rows);
     put_u32(rows, (uint32_t)(rows->size - roots_begin));
@@ -72,7 +71,7 @@ void head_row_append_value(struct buf *out, const struct value *value, int64_t e
     }
     value_encode(value, out);
     if (value_is_paged(value))
-        append_index(out, value);
+        append_index(out, type_of(value->type)->paged->paged_of(value));
     if (!has_summary)
         put_le32(buf_extend(out, RECORDED_SIZE_SIZE), size_units);
 }
@@ -262,6 +261,15 @@ void head_row_append_without_index(struct buf *out, struct bytes value, const st
     buf_append(out, bytes_of(value.data, (size_t)(head->roots.data - value.data)));
     buf_append(out, bytes_of(value.data + value.size - RECORDED_SIZE_SIZE, RECORDED_SIZE_SIZE));
     out->data[begin + 1] &= (uint8_t)~ROW_VALUE_HAS_INDEX;
+}
+
+void head_row_append_with_index(struct buf *out, struct bytes value, const struct paged *paged)
+{
+    size_t begin = out->size, size = value.size - RECORDED_SIZE_SIZE;
+    buf_append(out, bytes_of(value.data, size));
+    append_index(out, paged);
+    buf_append(out, bytes_of(value.data + size, RECORDED_SIZE_SIZE));
+    out->data[begin + 1] |= ROW_VALUE_HAS_INDEX;
 }
 
 /* Decodes a value without a summary, because a field of a hash may expire before the key itself.

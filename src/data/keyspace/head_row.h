@@ -6,6 +6,7 @@
 #include "base/codec/rows.h"
 #include "data/keyspace/object.h"
 
+struct paged;
 struct value;
 
 /* Appends a put or a delete of the object's K row. The LevelDB key of this row is 'K' ksid slot
@@ -46,6 +47,9 @@ MUST_USE bool head_row_decode(struct bytes value, struct head *head);
 
 /* Appends the value of a K row without its page index. `head` is the decoded value. */
 void head_row_append_without_index(struct buf *out, struct bytes value, const struct head *head);
+
+/* The reverse. REQUIRES: `value` is valid, and is no string; it has an object id, but no index. */
+void head_row_append_with_index(struct buf *out, struct bytes value, const struct paged *paged);
 
 /* Returns the time in the T row of a key, computed from the value of its K row. Returns 0 if the
  * key has no T row or the value is damaged. Any thread may call this function. */

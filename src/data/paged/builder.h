@@ -23,7 +23,7 @@ struct paged_builder *paged_builder_new(const struct paged_type *type, uint64_t 
 void paged_builder_free(struct paged_builder *builder); /* NULL is legal */
 
 /* Returns the row keys [from, to) of the current pass, which are valid until it ends. Returns false
- * after the last pass. */
+ * after the last pass. The ranges of the derived orders ascend. */
 bool paged_builder_range(const struct paged_builder *builder, struct bytes *from, struct bytes *to);
 
 /* Adds the next rows of the pass, which are puts in key order (base/codec/rows.h), and appends rows

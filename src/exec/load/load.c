@@ -765,7 +765,8 @@ static struct load *load_elements(struct exec_shard *es, struct keyspace *keyspa
 {
     if (loader_request_index(es, keyspace, object) && es->holder == NULL)
         return loader_await_conversion(es);
-    if (type_is_always_paged(object->type)) {
+    if (type_is_always_paged(object->type)) { /* Its K row lacks the index. */
+        loader_log_damaged_pages(es);
         es->exec->counters.load_errors++;
         return NULL;
     }

@@ -97,7 +97,8 @@ static bool copy_key(const struct backup_restore *restore, struct dataset *walk,
             return false;
         *size += element.size + value.size;
     }
-    return step == ROW_STEP_END;
+    return step == ROW_STEP_END &&
+           (!keyspace_is_of_service(database) || bulk_loader_end_service_key(loader));
 }
 
 static bool copy_keys(const struct backup_restore *restore, struct dataset *walk)

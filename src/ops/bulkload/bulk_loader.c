@@ -58,6 +58,7 @@ void bulk_loader_free(struct bulk_loader *loader)
     sorter_free(loader->sorter);
     sorter_free(loader->tokens.sorter);
     buf_free(&loader->tokens.name);
+    bulk_loader_drop_service_key(loader);
     /* If this fails, BUILDING remains, and the next start continues. */
     bool was_incomplete;
     if (loader->has_begun && !loader->is_complete &&
@@ -122,6 +123,7 @@ static bool write_identity(struct bulk_loader *loader)
 bool bulk_loader_finish(struct bulk_loader *loader)
 {
     ASSERT(!loader->is_complete);
+    ASSERT(loader->service_key.ksid == 0 || bulk_loader_error(loader) != NULL);
     struct buf members = {0};
     members_append(&members, &loader->identity.members);
     loader->is_complete = bulk_loader_error(loader) == NULL && bulk_loader_choose_tokens(loader) &&

@@ -67,9 +67,11 @@ bool bulk_loader_add_key(struct bulk_loader *loader, int database, struct bytes 
                          struct bytes head);
 bool bulk_loader_add_element(struct bulk_loader *loader, struct bytes element, struct bytes value);
 
-/* The same for a key of the keyspace of a service. */
+/* The same for a key of the keyspace of a service. Its E rows must ascend, and the second function
+ * follows them, because a value that is always paged gets its page index here. */
 bool bulk_loader_add_service_key(struct bulk_loader *loader, int keyspace, struct bytes key,
                                  struct bytes head);
+bool bulk_loader_end_service_key(struct bulk_loader *loader);
 
 /* Adds a token of ONCE of a shard that had these slots; `head` and the E rows are as
  * in bulk_loader_add_key. The slot of its request is unknown, so each new shard that has slots of

@@ -6,11 +6,15 @@
 #include "data/keyspace/cache.h"
 #include "data/keyspace/catalog.h"
 #include "data/keyspace/head_row.h"
+#include "data/paged/paged.h"
+#include "data/registry/types.h"
+#include "ops/bulkload/page_index.h"
 #include "ops/bulkload/state.h"
 
 static bool begin_in_shard(struct bulk_loader *loader, struct bytes key, uint32_t shard,
                            uint16_t slot, bool has_elements)
 {
+    ASSERT(loader->service_key.ksid == 0 || bulk_loader_error(loader) != NULL);
     loader->tokens.takes_elements = false;
     loader->current = (struct bulk_loader_key){
         .shard = shard, .slot = slot, .object_id = has_elements ? ++loader->object_count : 0};
@@ -53,8 +57,8 @@ static bool decode_head(struct bulk_loader *loader, struct bytes value, struct h
     return head_row_decode(value, head) || bulk_loader_fail(loader, "the row of a key is damaged");
 }
 
-/* Returns the value of a K row with the object id of the current key. A page index is not copied:
- * the server builds it again if the value needs one. */
+/* Returns the value of a K row with the object id of the current key, and without its page index,
+ * whose rows are not copied. */
 static struct bytes replace_object_id(struct bulk_loader *loader, struct bytes value,
                                       const struct head *head)
 {
@@ -83,11 +87,48 @@ bool bulk_loader_add_service_key(struct bulk_loader *loader, int keyspace, struc
     struct head head;
     uint16_t slot = service_slot_of_key(&loader->options.slot_rules, keyspace, key);
     uint32_t shard = slot_map_shard_of_slot(&loader->slot_map, slot);
-    return decode_head(loader, value, &head) &&
-           begin_in_shard(loader, key, shard, slot, head.object_id != 0) &&
-           put_key_rows(loader, keyspace_initial_id(keyspace), key,
-                        replace_object_id(loader, value, &head),
-                        head_row_earliest_expiry_ms(value));
+    if (bulk_loader_error(loader) != NULL || !decode_head(loader, value, &head) ||
+        !begin_in_shard(loader, key, shard, slot, head.object_id != 0))
+        return false;
+    struct bulk_loader_service_key *added = &loader->service_key;
+    added->ksid = keyspace_initial_id(keyspace);
+    buf_append(&added->name, key);
+    buf_append(&added->head, replace_object_id(loader, value, &head));
+    if (head.object_id != 0 && type_is_always_paged(head.type))
+        added->index = page_index_new(loader, head.type);
+    return true;
+}
+
+static bool put_service_key_rows(struct bulk_loader *loader)
+{
+    const struct bulk_loader_service_key *added = &loader->service_key;
+    struct bytes head = buf_bytes(&added->head);
+    if (added->index != NULL) {
+        struct paged *paged = page_index_finish(added->index);
+        if (paged == NULL)
+            return false;
+        buf_clear(&loader->head);
+        head_row_append_with_index(&loader->head, head, paged);
+        paged_free(paged);
+        head = buf_bytes(&loader->head);
+    }
+    return put_key_rows(loader, added->ksid, buf_bytes(&added->name), head,
+                        head_row_earliest_expiry_ms(head));
+}
+
+bool bulk_loader_end_service_key(struct bulk_loader *loader)
+{
+    bool is_ok = bulk_loader_error(loader) == NULL && put_service_key_rows(loader);
+    bulk_loader_drop_service_key(loader);
+    return is_ok;
+}
+
+void bulk_loader_drop_service_key(struct bulk_loader *loader)
+{
+    buf_free(&loader->service_key.name);
+    buf_free(&loader->service_key.head);
+    page_index_free(loader->service_key.index);
+    loader->service_key = (struct bulk_loader_service_key){0};
 }
 
 bool bulk_loader_add_element(struct bulk_loader *loader, struct bytes element, struct bytes value)
@@ -100,6 +141,9 @@ bool bulk_loader_add_element(struct bulk_loader *loader, struct bytes element, s
     ASSERT(current->object_id != 0);
     if (element.size > ROW_KEY_NAME_MAX)
         return bulk_loader_fail(loader, "the row of an element is damaged");
+    struct page_index *index = loader->service_key.index;
+    if (index != NULL && !page_index_add(index, element, value))
+        return false;
     row_key_append_element(bulk_loader_begin_row(loader, current->shard), current->object_id,
                            element);
     return bulk_loader_put_row(loader, ROW_PUT_NEW, value);

@@ -39,3 +39,13 @@ bool bulk_loader_put_row(struct bulk_loader *loader, enum row_op op, struct byte
     return loader->error.size == 0 &&
            sorter_add(loader->sorter, op, buf_bytes(&loader->row_key), value);
 }
+
+struct sorter *bulk_loader_new_small_sorter(const struct bulk_loader *loader)
+{
+    enum { MEMORY_MAX = 8 << 20 };
+    const struct bulk_loader_options *options = &loader->options;
+    bool has_less = options->memory_max != 0 && options->memory_max < MEMORY_MAX;
+    size_t memory_max = has_less ? options->memory_max : MEMORY_MAX;
+    return sorter_new(&(struct sorter_options){
+        .disk = options->disk, .dir = options->dir, .memory_max = memory_max});
+}

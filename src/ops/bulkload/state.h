@@ -34,6 +34,13 @@ struct bulk_loader_tokens {
     struct buf name;
 };
 
+/* A key of a service, until bulk_loader_end_service_key. */
+struct bulk_loader_service_key {
+    uint32_t ksid; /* 0: there is none */
+    struct buf name, head;
+    struct page_index *index; /* NULL: its type needs none */
+};
+
 struct bulk_loader {
     struct bulk_loader_options options;
     struct identity identity;
@@ -42,6 +49,7 @@ struct bulk_loader {
     bool has_begun, is_complete; /* BUILDING was written; it was deleted again */
     struct bulk_loader_key current;
     struct bulk_loader_tokens tokens;
+    struct bulk_loader_service_key service_key;
     /* Object ids count from 1. Leaders put their term into the upper bits, which is never 0. */
     uint64_t object_count;
     uint64_t key_count, rows_size;
@@ -58,11 +66,16 @@ bool bulk_loader_fail(struct bulk_loader *loader, const char *format, ...)
 struct buf *bulk_loader_begin_row(struct bulk_loader *loader, uint32_t shard);
 bool bulk_loader_put_row(struct bulk_loader *loader, enum row_op op, struct bytes value);
 
+/* Returns a sorter for rows that are read again before the shards are written. */
+struct sorter *bulk_loader_new_small_sorter(const struct bulk_loader *loader);
+
 /* Makes the key the current one, and gives it an object id if it has E rows. */
 bool bulk_loader_begin_key(struct bulk_loader *loader, struct bytes key, bool has_elements);
 /* Adds the K row and the T row of the current key. `head` has its new object id. */
 bool bulk_loader_put_head(struct bulk_loader *loader, int database, struct bytes key,
                           struct bytes head, int64_t due_ms);
+
+void bulk_loader_drop_service_key(struct bulk_loader *loader);
 
 /* Makes the token the current key, and adds its K row and its T row to one shard. */
 bool bulk_loader_put_token(struct bulk_loader *loader, uint32_t shard, struct bytes token,

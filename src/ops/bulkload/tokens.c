@@ -13,7 +13,6 @@ enum {
     ELEMENT,
     NAME_OFFSET = BULK_LOADER_SHARD_SIZE + 4,
     NUMBER_SIZE = 8,
-    MEMORY_MAX = 8 << 20,
 };
 
 static bool fail_sorting(struct bulk_loader *loader)
@@ -41,14 +40,6 @@ static bool add_row(struct bulk_loader *loader, uint8_t kind, struct bytes eleme
     return true;
 }
 
-static struct sorter *new_sorter(const struct bulk_loader_options *options)
-{
-    bool has_less = options->memory_max != 0 && options->memory_max < MEMORY_MAX;
-    size_t memory_max = has_less ? options->memory_max : MEMORY_MAX;
-    return sorter_new(&(struct sorter_options){
-        .disk = options->disk, .dir = options->dir, .memory_max = memory_max});
-}
-
 bool bulk_loader_add_token(struct bulk_loader *loader, struct slot_range slots, struct bytes token,
                            struct bytes value)
 {
@@ -59,7 +50,7 @@ bool bulk_loader_add_token(struct bulk_loader *loader, struct slot_range slots, 
     if (!head_row_decode(value, &head))
         return bulk_loader_fail(loader, "the row of a token is damaged");
     if (tokens->sorter == NULL)
-        tokens->sorter = new_sorter(&loader->options);
+        tokens->sorter = bulk_loader_new_small_sorter(loader);
     tokens->first_shard = slot_map_shard_of_slot(&loader->slot_map, slots.first);
     tokens->last_shard = slot_map_shard_of_slot(&loader->slot_map, slots.last);
     tokens->takes_elements = head.object_id != 0;
