@@ -222,6 +222,17 @@ static void open_next_epoch(struct node **node, struct node_options *options)
     _exit(1);
 }
 
+/* A single start as root leaves files that the service cannot open. The errors of all components,
+ * also those of LevelDB, have only this text in common. */
+static void add_remedy_for_permissions(struct buf *error)
+{
+    const char *denied = strerror(EACCES);
+    if (error->size > 0 && memmem(error->data, error->size, denied, strlen(denied)) != NULL)
+        buf_printf(error,
+                   ". The server runs as user %u; if its files belong to another one, use chown -R",
+                   (unsigned)geteuid());
+}
+
 /* Opens the node and runs turns until it stops. Returns the exit status of the process. */
 static int run_server(struct config *config, struct log *log, struct bytes notes,
                       struct buf *acl_text)
@@ -264,6 +275,7 @@ static int run_server(struct config *config, struct log *log, struct bytes notes
             log_write(log, LOG_LEVEL_WARNING, "Stopped while waiting for a cluster");
             return 0;
         }
+        add_remedy_for_permissions(&error);
         log_write(log, LOG_LEVEL_WARNING, "Cannot start: %.*s", (int)error.size,
                   (const char *)error.data);
         buf_free(&error);
@@ -309,13 +321,17 @@ static int report_early_error(const struct config *config, const char *format, .
     va_start(args, format);
     (void)vsnprintf(text, sizeof(text), format, args);
     va_end(args);
+    struct buf error = {0};
+    buf_append_string(&error, text);
+    add_remedy_for_permissions(&error);
     if (config->log_format == LOG_FORMAT_LEGACY || !log_init(&log, LOG_LEVEL_WARNING, NULL)) {
-        print_line(stderr, bytes_of_string(text));
-        return 1;
+        print_line(stderr, buf_bytes(&error));
+    } else {
+        set_log_format(&log, config);
+        log_write(&log, LOG_LEVEL_WARNING, "%.*s", (int)error.size, (const char *)error.data);
+        log_fini(&log);
     }
-    set_log_format(&log, config);
-    log_write(&log, LOG_LEVEL_WARNING, "%s", text);
-    log_fini(&log);
+    buf_free(&error);
     return 1;
 }
 

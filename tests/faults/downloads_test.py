@@ -14,7 +14,7 @@ import pytest
 
 from certificates import Certificates
 from image import image_root, in_container
-from machine import (DIST, ENVIRONMENT, ISOLATED, MEMORY, Machine, load_yaml, packed,
+from machine import (DIST, ENVIRONMENT, ISOLATED, MEMORY, Machine, load_yaml, package, packed,
                      prepare_namespaces, read, run, write)
 from options import ROOT
 from programs import Background, text_of
@@ -172,6 +172,33 @@ def test_the_archive_sets_up_the_service_and_upgrades_it():
             machine.run("quoin-admin", "backup", "/tmp/backup")
 
 
+def test_the_archive_and_the_package_refuse_to_be_mixed():
+    with Machine() as machine:
+        run("mount", "-t", "tmpfs", "tmpfs", machine.path("/opt"))
+        run("cp", "-a", unpacked(), machine.path("/opt/quoin-1"))
+        script = "/opt/quoin-1/set-up-service"
+        install = "dpkg", "--force-confold", "--install", machine.add(package())
+        machine.run(script)
+        assert "set-up-service --remove" in machine.run(*install, code=1)
+        machine.run("/opt/quoin/set-up-service", "--remove")
+        same([machine.has(f"/etc/{path}")
+              for path in ("systemd/system/quoin.service", "quoin/quoin.conf")], [False, True])
+        machine.run(*install)
+        machine.run("dpkg", "--remove", "quoin")
+        assert "purge the package" in machine.run(script, code=2)
+        machine.run("dpkg", "--purge", "quoin")
+        machine.run(script)
+        machine.run("install", "-m", "600", "/dev/null", "/var/log/quoin/quoin.log")
+        assert "chown -R" in machine.run("setpriv", "--reuid=quoin", "--regid=quoin",
+                                         "--clear-groups", "quoin-server", "/etc/quoin/quoin.conf",
+                                         code=1)
+
+
+def test_the_archive_has_each_folder_of_conf_completely():
+    for folder in filter(Path.is_dir, Path(ROOT, "conf").iterdir()):
+        run("diff", "-r", folder, unpacked() / "share/doc/quoin" / folder.name)
+
+
 def test_each_library_has_its_license_and_names_its_source():
     root = Path(image_root())
     owners = re.findall(r"^([^: ]+)\S* (?:/usr)?/lib/\w+-linux-gnu/(.*)",
@@ -186,7 +213,7 @@ def test_each_library_has_its_license_and_names_its_source():
 
 
 def test_the_checksums_cover_all_files():
-    paths = packed("image", "*-image-*"), archive()
+    paths = packed("image", "*-image-*"), archive(), package()
     same(run("sha256sum", "--check", "SHA256SUMS", cwd=DIST, env=ENVIRONMENT).splitlines(),
          [f"{os.path.basename(path)}: OK" for path in paths])
 

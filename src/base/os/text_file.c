@@ -38,7 +38,7 @@ static bool is_readable_kind(int fd)
         return false;
     if (S_ISREG(status.st_mode) || S_ISFIFO(status.st_mode))
         return true;
-    errno = EINVAL;
+    errno = S_ISDIR(status.st_mode) ? EISDIR : EINVAL;
     return false;
 }
 

@@ -8,8 +8,8 @@
 
 enum { TEXT_FILE_MAX = 64 << 20 }; /* a larger file is refused with EFBIG */
 
-/* Appends the content of a regular file or a pipe; any other kind of file is refused with EINVAL.
- * On false, out may contain a part of the content. */
+/* Appends the content of a regular file or a pipe; a directory is refused with EISDIR, and any
+ * other kind of file with EINVAL. On false, out may contain a part of the content. */
 MUST_USE bool text_file_read(const char *path, struct buf *out);
 MUST_USE bool text_file_read_stdin(struct buf *out);
 

@@ -428,7 +428,7 @@ static void a_missing_include_is_an_error_at_its_line(void **state)
                   "quoin.conf:2: include: /nonexistent/x.conf: No such file or directory");
     check_refused(f, "include", "quoin.conf:1: include: expected one path");
     check_refused(f, "include ''", "quoin.conf:1: include: expected one path");
-    check_refused(f, "include /tmp", "quoin.conf:1: include: /tmp: Invalid argument");
+    check_refused(f, "include /tmp", "quoin.conf:1: include: /tmp: Is a directory");
     check_refused(f, "include /dev/zero", "quoin.conf:1: include: /dev/zero: Invalid argument");
     load(f, "include /nonexistent/*.conf\n");
 }
