@@ -83,6 +83,12 @@ class Release:
                     f"app.kubernetes.io/instance={self.name}")["items"]
         return {pod["metadata"]["uid"]: pod["spec"].get("nodeName") for pod in found}
 
+    def log_of(self, node):
+        """That of its newest pod."""
+        paths = [pod.log_path for pod in list(self.kubelet.pods.values())
+                 if pod.name == f"{self.name}-{node}"]
+        return read(paths[-1]) if paths else ""
+
     def wait_for_size(self, count):
         def has_size():
             same(self.kubelet.failures, [])
@@ -117,6 +123,7 @@ def test_the_members_follow_the_replicas_and_clients_notice_nothing(kubelet):
         founders, upgrade = release.pods(), "helm upgrade quoin conf/helm --reuse-values --set"
         same(sorted(machine[0] for machine in founders.values()), ["a", "b", "c"])
         assert "set it to 1" in shell(f"{upgrade} shards=2", code=1)
+        assert "set replicas=0" in shell(f"{upgrade} tls.secret=tls", code=1)
         with release.writing():
             shell(f"{upgrade} replicas=5")
             release.wait_for_size(5)
@@ -124,11 +131,21 @@ def test_the_members_follow_the_replicas_and_clients_notice_nothing(kubelet):
             shell("kubectl scale statefulset quoin --replicas=3")
             release.wait_for_size(3)
             same(release.pods(), founders)
+            assert "set replicas=3" in shell(f"{upgrade} config.maxclients=77", code=1)
             shell(f"{upgrade} replicas=3,config.maxclients=77")
             wait_for(lambda: not release.pods().keys() & founders, SECONDS, "new pods")
             release.wait_for_size(3)
         same(release.call("CONFIG", "GET", "maxclients")[1], b"77")
-        shell("helm uninstall quoin; kubectl get pvc data-quoin-1 data-quoin-5")
+        same(release.call("SET", "k", "kept"), b"OK")
+        shell(f"""helm uninstall quoin; kubectl get pvc data-quoin-1 data-quoin-5
+            kubectl delete pvc data-quoin-1""")
+        wait_for(lambda: not release.pods(), SECONDS, "the end of the pods")
+        shell(f"helm install quoin {REQUIRED},replicas=1")
+        wait_for(lambda: "Node 5 may have the data" in release.log_of(1), SECONDS)
+        shell(f"{upgrade} shards=2 --dry-run=server; kubectl scale statefulset quoin --replicas=3")
+        release.wait_for_size(3)
+        same([release.call("GET", "k", host=host) for host in release.addresses()], [b"kept"] * 3)
+        shell("helm uninstall quoin")
 
 
 def test_with_tls_a_backup_starts_a_new_cluster_but_does_not_replace_a_lost_volume(kubelet):
@@ -157,7 +174,9 @@ def test_with_tls_a_backup_starts_a_new_cluster_but_does_not_replace_a_lost_volu
         shell(f"""kubectl create job now --from=cronjob/quoin-a
             kubectl wait job/now --for=condition=Complete --timeout=60s
             helm install quoin-b {values},shards=2,sentinel.enabled=true \
-                --set restore.from=s3://bucket/a,restore.secret=aws""")
+                --set restore.from=s3://bucket/typo,restore.secret=aws""")
+        wait_for(lambda: "there is no backup" in new.log_of(1), SECONDS)
+        shell("helm upgrade quoin-b conf/helm --reuse-values --set restore.from=s3://bucket/a")
         new.wait_for_size(3)
         same(new.call("GETSET", "k", "newer"), b"saved")
         with Client(26379, host=new.addresses("-sentinel")[0], tls=tls) as client:
@@ -166,7 +185,7 @@ def test_with_tls_a_backup_starts_a_new_cluster_but_does_not_replace_a_lost_volu
         shell("kubectl delete pvc/data-quoin-b-1 pod/quoin-b-1")
         new.wait_for_size(3)
         same([new.call("GET", "k", host=host) for host in new.addresses()], [b"newer"] * 3)
-        assert "nothing is restored" in read(list(kubelet.pods.values())[-1].log_path)
+        assert "nothing is restored" in new.log_of(1)
 
 
 # --- Only the templates ---------------------------------------------------------------------------

@@ -114,15 +114,17 @@ def test_a_founder_without_its_disk_founds_nothing_while_a_seed_has_a_cluster():
         assert "this is the node itself" in founder.log() and "founded" not in founder.log()
 
 
-def test_a_single_founder_waits_while_the_file_allows_other_members(tmp_path):
+def test_no_cluster_is_founded_until_each_node_that_may_have_data_has_answered(tmp_path):
     limit = tmp_path / "limit"
-    limit.write_text("3\n")
     with Cluster(1, count=2, start=False) as cluster:
         founder = cluster.make(1, [1], join=seeds(cluster, 2), node_max_file=limit)
         founder.start(wait=False)
-        wait_for(lambda: founder.log().count("allows other members") == 2, SECONDS)
-        limit.write_text("1\n")
-        wait_for_voters(cluster, 1)
+        wait_for_line(founder, "has the number of nodes")
+        limit.write_text("1 2\n")
+        wait_for_line(founder, "Node 2 may have the data")
+        limit.write_text("2\n")
+        join(cluster, 2, 1)
+        wait_for_voters(cluster, 1, 2)
 
 
 def test_a_node_that_was_first_started_without_join_is_refused_unless_it_has_members():

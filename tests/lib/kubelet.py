@@ -74,6 +74,9 @@ class Pod:
         for source in container.get("envFrom", []):
             found |= self.secret(source["secretRef"]["name"])
         for one in container.get("env", []):
+            if source := one["valueFrom"].get("configMapKeyRef"):
+                found[one["name"]] = self.files_of({"configMap": source})[source["key"]]
+                continue
             label = one["valueFrom"]["fieldRef"]["fieldPath"].split("'")[1]
             found[one["name"]] = self.metadata["labels"][label]
         return found
@@ -119,7 +122,7 @@ class Pod:
         return False
 
     def serve(self, container):
-        """No container is restarted, because none should fail."""
+        """The container is not restarted, because it should not fail."""
         process, failed_from = self.start(container), None
         probe = container["readinessProbe"]
         while not self.is_deleted.wait(PAUSE):
@@ -145,8 +148,9 @@ class Pod:
         for container in self.spec.get("initContainers", []):
             if container.get("restartPolicy") == "Always":
                 sidecars.append(self.start(container))
-            else:
-                assert self.start(container).wait() == 0, container["name"]
+                continue
+            while self.start(container).wait() != 0:
+                assert not self.is_deleted.wait(1), container["name"]
         container, = self.spec["containers"]
         if self.spec["restartPolicy"] == "Always":
             self.serve(container)

@@ -29,7 +29,7 @@ labels: {{- include "quoin.labels" . | nindent 2 }}
 {{- end }}
 {{- end }}
 
-{{/* A cluster is founded only if all of these pods lack one. */}}
+{{/* These pods found the cluster, and the others join it. */}}
 {{- define "quoin.founders" -}}
 {{ min 3 (.Values.replicas | default 3) }}
 {{- end }}

@@ -8,13 +8,13 @@
 {{- fail (print $words._0 "." $words._1 " needs " $words._0 "." $words._2) }}
 {{- end }}
 {{- end }}
-{{- $old := lookup "v1" "ConfigMap" .Release.Namespace $name }}
-{{- if and $old (ne (int $old.data.shards) (int .Values.shards)) }}
-{{- fail (print "shards cannot change after the installation: set it to " $old.data.shards) }}
-{{- end }}
+{{- include "quoin.checkUpgrade" . }}
 apiVersion: v1
 kind: ConfigMap
 metadata: {{- include "quoin.metadata" . | nindent 2 }}
 data:
   shards: {{ quote .Values.shards }}
+  # Kubernetes does not replace a pod whose restore fails, but each new attempt reads these again.
+  restore-from: {{ quote .Values.restore.from }}
+  restore-time: {{ quote .Values.restore.time }}
   quoin.conf: | {{- include "quoin.directives" . | nindent 4 }}

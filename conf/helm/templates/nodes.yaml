@@ -60,8 +60,8 @@ spec:
         {{- with .Values.restore.from }}
         - name: restore {{- include "quoin.container" $ | nindent 10 }}
           command: [
-            quoin-admin, first-start, {{ quote . }}, --dir, /var/lib/quoin, --force,
-            {{- with $.Values.restore.time }} --time, {{ quote . }},{{ end }}
+            quoin-admin, first-start, $(FROM), --dir, /var/lib/quoin, --force,
+            {{- if $.Values.restore.time }} --time, $(TIME),{{ end }}
             {{- with get $.Values.config "key-group" }}
             --key-group, {{ join " " . | quote }},
             {{- end }}
@@ -70,6 +70,8 @@ spec:
             --ready, "{{ $scheme }}://{{ include "quoin.host" $ }}:6390/ready"]
           env:
             - {{- include "quoin.nodeVariable" . | nindent 14 }}
+            - {name: FROM, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: restore-from}}}
+            - {name: TIME, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: restore-time}}}
           {{- with $.Values.restore.secret }}
           # A pod must still start when this Secret has been deleted.
           envFrom: [secretRef: {name: {{ quote . }}, optional: true}]

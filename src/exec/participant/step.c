@@ -870,8 +870,8 @@ static bool has_unapplied_keys(struct step *step, const struct object_cache *cac
         step->input.last_change_index = cache_last_change_index(cache) + 1;
     if (cache_last_change_index(cache) == 0)
         return false;
-    uint64_t earlier = step->input.last_change_index - 1,
-             converted = step->es->locks.converted_index;
+    uint64_t earlier = step->input.last_change_index - 1;
+    uint64_t converted = step->es->locks.converted_index;
     uint64_t service_index = converted > earlier ? converted : earlier;
     for (struct bytes rest = buf_bytes(&step->input.locks); txn_lock_next(&rest, &lock);) {
         uint64_t index =

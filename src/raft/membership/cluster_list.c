@@ -145,23 +145,26 @@ bool cluster_host_is_loopback(const char *host)
            strcmp(host, "localhost") == 0;
 }
 
-/* Only a whole line counts, because the writer may not have finished. */
-uint64_t cluster_list_read_node_max(struct disk *disk, const char *path, const char **problem)
+static bool parse_node_max(struct bytes line, struct node_max *out)
 {
-    struct buf text = {0};
-    uint64_t node_max = 0;
-    enum disk_err err = disk_read_file(disk, path, &text);
-    bool is_valid = err == DISK_OK && text.size > 0 && text.data[text.size - 1] == '\n' &&
-                    number_parse_u64(bytes_of(text.data, text.size - 1), &node_max);
-    if (!is_valid && err != DISK_ABSENT && (err != DISK_OK || text.size > 0))
-        *problem = err != DISK_OK ? disk_err_text(err) : "expected one line with a number";
-    buf_free(&text);
-    return is_valid ? node_max : 0;
+    const uint8_t *space = find_last_byte(line, ' ');
+    return number_parse_u64(space == NULL ? line : text_before(line, space), &out->member) &&
+           number_parse_u64(space == NULL ? line : text_after(line, space), &out->with_data) &&
+           out->member <= out->with_data;
 }
 
-uint32_t cluster_list_founders_min(struct disk *disk, const char *path)
+/* Only a whole line counts, because the writer may not have finished. */
+struct node_max cluster_list_read_node_max(struct disk *disk, const char *path,
+                                           const char **problem)
 {
-    const char *ignored;
-    uint64_t node_max = cluster_list_read_node_max(disk, path, &ignored);
-    return node_max == 1 || node_max == 2 ? (uint32_t)node_max : 3;
+    struct buf text = {0};
+    struct node_max node_max = {0};
+    enum disk_err err = disk_read_file(disk, path, &text);
+    bool is_valid = err == DISK_OK && text.size > 0 && text.data[text.size - 1] == '\n' &&
+                    parse_node_max(bytes_of(text.data, text.size - 1), &node_max);
+    if (!is_valid && err != DISK_ABSENT && (err != DISK_OK || text.size > 0))
+        *problem = err != DISK_OK ? disk_err_text(err)
+                                  : "expected one line with a number, or with two that ascend";
+    buf_free(&text);
+    return is_valid ? node_max : (struct node_max){0};
 }

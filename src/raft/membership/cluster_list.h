@@ -26,10 +26,15 @@ MUST_USE bool cluster_seeds_parse(const char *text, struct members *out, struct 
 
 bool cluster_host_is_loopback(const char *host);
 
-/* Returns the number in a node-max-file, or 0. Sets *problem to a static text if the file is
- * unreadable or invalid, and leaves it unchanged otherwise. Blocks. */
-uint64_t cluster_list_read_node_max(struct disk *disk, const char *path, const char **problem);
+/* The content of a node-max-file. Both numbers are 0 if it is missing or invalid. */
+struct node_max {
+    uint64_t member; /* the highest number that a member may have */
+    /* The highest number of a node that may have data. A cluster is founded only if all nodes up to
+     * this one lack a cluster, because the founders may have lost their disks. */
+    uint64_t with_data;
+};
 
-/* Returns how many nodes must lack a cluster before they found one: three, unless the node-max-file
- * allows fewer. A cluster that has grown from one node must survive the loss of its disk. */
-uint32_t cluster_list_founders_min(struct disk *disk, const char *path);
+/* Sets *problem to a static text if the file is unreadable or invalid, and leaves it unchanged
+ * otherwise. Blocks. */
+struct node_max cluster_list_read_node_max(struct disk *disk, const char *path,
+                                           const char **problem);

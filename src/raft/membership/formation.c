@@ -250,18 +250,29 @@ static bool handle_inputs(struct formation_wait *wait, struct buf *error)
 
 /* ---- founding ---- */
 
-static bool has_too_few_founders(const struct formation_wait *wait)
+/* Returns true if a node that is not listed may have a cluster. *node is its number, or 0 if the
+ * node-max-file has none. */
+static bool find_silent_node(const struct formation_wait *wait, uint64_t *node)
 {
     const struct formation_options *options = &wait->options;
-    return options->node_max_file != NULL &&
-           wait->listed.count < cluster_list_founders_min(disk_read_only(), options->node_max_file);
+    const char *ignored;
+    if (options->node_max_file == NULL)
+        return false;
+    *node =
+        cluster_list_read_node_max(disk_read_only(), options->node_max_file, &ignored).with_data;
+    if (*node == 0)
+        return true;
+    while (*node > 0 && (members_find(&wait->listed, *node) != NULL ||
+                         peers_has_seed_answered(options->peers, *node)))
+        --*node;
+    return *node > 0;
 }
 
 bool formation_may_found_cluster(const struct formation_wait *wait)
 {
-    uint64_t self = wait->options.identity->node_id;
+    uint64_t self = wait->options.identity->node_id, silent;
     if (wait->options.identity->cluster_id != 0 || wait->listed.at[0].node != self ||
-        peers_may_seeds_have_cluster(wait->options.peers) || has_too_few_founders(wait))
+        peers_may_seeds_have_cluster(wait->options.peers) || find_silent_node(wait, &silent))
         return false;
     for (uint32_t i = 0; i < wait->listed.count; i++) {
         const struct formation_node *node = &wait->nodes[i];
@@ -342,6 +353,23 @@ static void log_seeds(const struct formation_wait *wait)
     }
 }
 
+static void log_silent_node(const struct formation_wait *wait)
+{
+    const struct formation_options *options = &wait->options;
+    uint64_t node;
+    if (!find_silent_node(wait, &node))
+        return;
+    if (node == 0)
+        log_write(options->log, LOG_LEVEL_NOTICE,
+                  "Waiting for a cluster. None is founded until %s has the number of nodes",
+                  options->node_max_file);
+    else
+        log_write(options->log, LOG_LEVEL_NOTICE,
+                  "Waiting for a cluster. Node %llu may have the data (node-max-file), so none is "
+                  "founded until it answers. In Kubernetes, raise replicas, or delete its volume",
+                  (ull)node);
+}
+
 /* Logs every few seconds what is known about each listed node, so that an operator sees which node
  * is missing. */
 static void log_listed_nodes(struct formation_wait *wait, uint64_t boot_us)
@@ -354,11 +382,8 @@ static void log_listed_nodes(struct formation_wait *wait, uint64_t boot_us)
               "Waiting for a cluster. A former member rejoins as soon as a majority runs "
               "without it; if that majority is lost, see conf/guide/recovery.md");
     log_seeds(wait);
-    if (wait->listed.at[0].node == options->identity->node_id && has_too_few_founders(wait))
-        log_write(
-            options->log, LOG_LEVEL_NOTICE,
-            "Waiting for a cluster. The node-max-file allows other members, which may have the "
-            "data. To found a new cluster, list them in the directive cluster");
+    if (wait->listed.at[0].node == options->identity->node_id)
+        log_silent_node(wait);
     for (uint32_t i = 0; i < wait->listed.count; i++) {
         const struct member *member = &wait->listed.at[i];
         struct peers_status status;

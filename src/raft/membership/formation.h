@@ -50,7 +50,7 @@ struct formation_options {     /* all pointers must remain valid until the node 
     struct identity *identity; /* changed and written to `dir` when this node gets its cluster */
     struct disk *disk;
     const char *dir;
-    const char *node_max_file; /* NULL: any number of nodes may found a cluster */
+    const char *node_max_file; /* NULL: the founders wait for no other node */
     struct peers *peers;
     struct log *log;
     uint32_t shards; /* the configured number; a cluster with another number is refused */

@@ -16,7 +16,7 @@ static uint64_t read_node_max(const struct membership *membership)
     uint64_t node_max =
         options->node_max_file == NULL
             ? 0
-            : cluster_list_read_node_max(options->disk, options->node_max_file, &problem);
+            : cluster_list_read_node_max(options->disk, options->node_max_file, &problem).member;
     if (problem != NULL)
         log_write_limited(options->log, membership->now_us, LOG_LEVEL_WARNING,
                           "Membership: node-max-file %s is ignored: %s", options->node_max_file,

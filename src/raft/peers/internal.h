@@ -146,6 +146,7 @@ struct peer_claims {
     uint32_t dial_choice;    /* which of the known addresses is dialled, modulo their number */
     uint64_t rival_until_us; /* see peers_find_rival */
     bool has_cluster;        /* only of a seed: its last answer came from a node with a cluster */
+    uint64_t seed_node;      /* the number of this node; 0: the seed has not answered yet */
 };
 
 /* The identity of the peer in the last peers_wire_handshake. */

@@ -244,6 +244,8 @@ void peers_add_seed(struct peers *peers, const struct member *address);
 void peers_set_applying(struct peers *peers, bool is_applying);
 /* Returns true if a seed belongs to a cluster, or has not been tried yet. */
 bool peers_may_seeds_have_cluster(const struct peers *peers);
+/* Returns whether the node with this number has answered at the address of a seed. */
+bool peers_has_seed_answered(const struct peers *peers, uint64_t node);
 /* Returns the number and the address of a node that has just applied, once for each handshake. It
  * may be a member already. */
 bool peers_take_new_node(struct peers *peers, struct member *out);

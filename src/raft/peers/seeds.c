@@ -37,6 +37,15 @@ bool peers_may_seeds_have_cluster(const struct peers *peers)
     return false;
 }
 
+bool peers_has_seed_answered(const struct peers *peers, uint64_t node)
+{
+    for (size_t i = peers_count(peers); i < peers->peer_count; i++) {
+        if (peers->peers[i]->claims.seed_node == node)
+            return true;
+    }
+    return false;
+}
+
 bool seeds_are_needed(const struct peers *peers)
 {
     for (size_t i = 0; peers->self.cluster_id != 0 && i < peers->peer_count; i++) {
@@ -57,6 +66,7 @@ void seeds_record_answer(struct peers *peers, struct peer *seed, const struct he
     }
     view.members = &members;
     seed->claims.has_cluster = challenge->cluster_id != 0;
+    seed->claims.seed_node = challenge->from_node;
     (void)snprintf(seed->error, sizeof(seed->error), "node %llu, which belongs to %s cluster",
                    (unsigned long long)challenge->from_node, seed->claims.has_cluster ? "a" : "no");
     (void)peers_store_view(peers, challenge->from_node, challenge->from_store, &view);

@@ -26,7 +26,7 @@ static bool has_file(const char *dir, const char *name)
 }
 
 /* Like a probe of Kubernetes, the request carries no secret and verifies no certificate. */
-static enum cluster_found probe_node(const char *url, bool is_founder)
+static enum cluster_found probe_node(const char *url, bool may_have_data)
 {
     struct fetch fetch = {0};
     fetch_begin(&fetch, "GET", url, TIMEOUT_S);
@@ -35,7 +35,7 @@ static enum cluster_found probe_node(const char *url, bool is_founder)
     (void)curl_easy_setopt(fetch.curl, CURLOPT_SSL_VERIFYHOST, 0L);
     bool is_ready = fetch_run(&fetch);
     bool has_no_cluster = fetch.status == 0
-                              ? !is_founder
+                              ? !may_have_data
                               : strstr(string_of(&fetch.body), FORMATION_WAITING_TEXT) != NULL;
     fetch_fini(&fetch);
     return is_ready ? CLUSTER_PRESENT : has_no_cluster ? CLUSTER_ABSENT : CLUSTER_UNKNOWN;
@@ -43,16 +43,21 @@ static enum cluster_found probe_node(const char *url, bool is_founder)
 
 static enum cluster_found probe_other_nodes(const struct tool *tool, bool notes)
 {
-    uint32_t founders =
-        cluster_list_founders_min(disk_read_only(), tool_option(tool, "--replicas"));
+    const char *file = tool_option(tool, "--replicas"), *ignored;
+    uint64_t with_data = cluster_list_read_node_max(disk_read_only(), file, &ignored).with_data;
+    if (with_data == 0 && notes)
+        tool_note(tool, "waiting until %s has the number of nodes", file);
     const char *pattern = tool_option(tool, "--ready"), *mark = strchr(pattern, '*');
-    enum cluster_found result = CLUSTER_ABSENT;
+    enum cluster_found result = with_data == 0 ? CLUSTER_UNKNOWN : CLUSTER_ABSENT;
     for (unsigned node = 2; node <= MEMBERS_MAX && result != CLUSTER_PRESENT; node++) {
         struct buf url = {0};
         buf_printf(&url, "%.*s%u%s", (int)(mark - pattern), pattern, node, mark + 1);
-        enum cluster_found found = probe_node(string_of(&url), node <= founders);
+        enum cluster_found found = probe_node(string_of(&url), node <= with_data);
         if (found == CLUSTER_UNKNOWN && notes)
-            tool_note(tool, "waiting until %s is ready, or has no cluster", string_of(&url));
+            tool_note(tool,
+                      "waiting until %s is ready, or has no cluster; if this pod was removed, "
+                      "raise replicas or delete its volume",
+                      string_of(&url));
         result = found > result ? found : result;
         buf_free(&url);
     }
@@ -83,7 +88,7 @@ static enum tool_exit run(struct tool *tool)
 static const struct tool_option options[] = {
     {"--dir", "DIR", "the data directory", true},
     {"--node", "N", "the number of this node", true},
-    {"--replicas", "FILE", "the node-max-file; so many nodes must answer, up to three", true},
+    {"--replicas", "FILE", "the node-max-file; all nodes that may have data must answer", true},
     {"--ready", "URL", "/ready of the other nodes, with * for their numbers", true},
     {"--time", "TIME", "as for restore", false},
     {"--shards", "N", "as for restore", false},

@@ -1,28 +1,34 @@
 /* quoin-admin replicas: copies the wanted size of a StatefulSet into the node-max-file. A pod
- * cannot tell from its signal whether it is restarted or removed; only the API server can. */
+ * cannot tell from its signal whether it is restarted or removed; only the API server can. Nor
+ * can it tell whether removed pods have left volumes, which may have the only copies of the data.
+ */
 #include <errno.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
 
 #include "../s3/fetch.h"
+#include "base/codec/members.h"
 #include "base/json/json_reader.h"
 #include "base/os/disk_read_only.h"
 #include "base/os/path.h"
 #include "base/util/mem.h"
+#include "base/util/number.h"
 #include "commands.h"
 
-enum { TIMEOUT_S = 3, PERIOD_S = 1 };
+enum { TIMEOUT_S = 3, PERIOD_S = 1, HTTP_NOT_FOUND = 404 };
 
 struct watch {
     struct tool *tool;
     const char *dir;
     char *file, *token_path, *authority_path;
-    struct buf url, note;
+    struct buf server, url, note;
+    uint64_t replicas, last_volume; /* 0: unknown */
     struct fetch fetch;
 };
 
 /* The token is read each time, because Kubernetes replaces it. */
-static bool fetch_scale(struct watch *watch, struct buf *error)
+static bool fetch_url(struct watch *watch, struct buf *error)
 {
     struct buf token = {0};
     if (disk_read_file(disk_read_only(), watch->token_path, &token) != DISK_OK) {
@@ -43,8 +49,8 @@ static bool fetch_scale(struct watch *watch, struct buf *error)
     return false;
 }
 
-/* Appends nothing for 0 replicas, because the reply then lacks the number. */
-static void append_replicas(struct bytes scale, struct buf *line)
+/* The reply lacks the number if it is 0. */
+static uint64_t parse_replicas(struct bytes scale)
 {
     struct json_document document = {0};
     struct buf unescaped = {0};
@@ -56,23 +62,55 @@ static void append_replicas(struct bytes scale, struct buf *line)
         err == JSON_OK ? json_find_child(&document, document.values, "spec") : NULL;
     const struct json_value *count =
         spec != NULL ? json_find_child(&document, spec, "replicas") : NULL;
-    if (count != NULL && count->kind == JSON_NUMBER)
-        buf_append(line, count->text);
+    uint64_t replicas;
+    if (count == NULL || count->kind != JSON_NUMBER || !number_parse_u64(count->text, &replicas))
+        replicas = 0;
     json_document_free(&document);
     buf_free(&unescaped);
+    return replicas;
+}
+
+static struct buf *begin_url(struct watch *watch, const char *group)
+{
+    buf_clear(&watch->url);
+    buf_printf(&watch->url, "%s/%s/namespaces/%s/", string_of(&watch->server), group,
+               tool_option(watch->tool, "--namespace"));
+    return &watch->url;
+}
+
+/* Claims are only created for pods, so the search continues until the replicas change. */
+static bool fetch_numbers(struct watch *watch, struct buf *error)
+{
+    const char *name = watch->tool->operand;
+    buf_printf(begin_url(watch, "apis/apps/v1"), "statefulsets/%s/scale", name);
+    if (!fetch_url(watch, error))
+        return false;
+    uint64_t replicas = parse_replicas(buf_bytes(&watch->fetch.body));
+    if (replicas != watch->replicas)
+        watch->last_volume = replicas == 0 || replicas > MEMBERS_MAX ? replicas : MEMBERS_MAX;
+    for (watch->replicas = replicas; watch->last_volume > replicas; watch->last_volume--) {
+        buf_printf(begin_url(watch, "api/v1"), "persistentvolumeclaims/data-%s-%" PRIu64, name,
+                   watch->last_volume);
+        watch->fetch.status = 0;
+        if (fetch_url(watch, error))
+            break;
+        if (watch->fetch.status != HTTP_NOT_FOUND)
+            return false;
+        buf_clear(error);
+    }
+    return true;
 }
 
 /* Without an answer the file gets 0, because an old number could remove new members. */
 static bool update_file(struct watch *watch)
 {
     struct buf line = {0}, note = {0};
-    if (fetch_scale(watch, &note))
-        append_replicas(buf_bytes(&watch->fetch.body), &line);
-    if (line.size == 0)
-        buf_append_u8(&line, '0');
-    if (note.size == 0)
-        buf_printf(&note, "replicas: %s", string_of(&line));
-    buf_append_u8(&line, '\n');
+    if (fetch_numbers(watch, &note))
+        buf_printf(&note, "replicas: %" PRIu64 ", last volume: %" PRIu64, watch->replicas,
+                   watch->last_volume);
+    else
+        watch->replicas = watch->last_volume = 0;
+    buf_printf(&line, "%" PRIu64 " %" PRIu64 "\n", watch->replicas, watch->last_volume);
     bool is_new = !bytes_equal(buf_bytes(&note), buf_bytes(&watch->note));
     if (is_new)
         tool_note(watch->tool, "%s", string_of(&note));
@@ -100,9 +138,8 @@ static enum tool_exit run(struct tool *tool)
                           .token_path = path_new(account, "token"),
                           .authority_path = path_new(account, "ca.crt")};
     bool is_ipv6 = strchr(host, ':') != NULL, is_ok;
-    buf_printf(&watch.url, "https://%s%s%s:%s/apis/apps/v1/namespaces/%s/statefulsets/%s/scale",
-               is_ipv6 ? "[" : "", host, is_ipv6 ? "]" : "", port, tool_option(tool, "--namespace"),
-               tool->operand);
+    buf_printf(&watch.server, "https://%s%s%s:%s", is_ipv6 ? "[" : "", host, is_ipv6 ? "]" : "",
+               port);
     sigset_t ending; /* The first process of a container would ignore the signal. */
     (void)sigemptyset(&ending);
     (void)sigaddset(&ending, SIGTERM);
@@ -111,6 +148,7 @@ static enum tool_exit run(struct tool *tool)
         is_ok = update_file(&watch);
     while (is_ok && sigtimedwait(&ending, NULL, &(struct timespec){.tv_sec = PERIOD_S}) < 0);
     fetch_fini(&watch.fetch);
+    buf_free(&watch.server);
     buf_free(&watch.url);
     buf_free(&watch.note);
     mem_free(watch.file);
@@ -129,8 +167,9 @@ static const struct tool_option options[] = {
 const struct tool_command replicas_command = {
     .name = "replicas",
     .summary = "for the Helm chart: follow the size of a StatefulSet",
-    .description = "Reads the number of replicas each second, until SIGTERM, and writes it into a\n"
-                   "file for the directive node-max-file. While it is unknown, the file has 0.\n",
+    .description =
+        "Reads the number of replicas and of the last volume each second, until SIGTERM,\n"
+        "and writes them into a file for the directive node-max-file; 0 means unknown.\n",
     .operand = "STATEFULSET",
     .options = options,
     .run = run,
