@@ -206,9 +206,9 @@ def test_each_library_has_its_license_and_names_its_source():
     for libraries, licenses in ((unpacked() / "lib", unpacked() / "licenses"),
                                 (root / "usr/lib", root / "usr/share/licenses")):
         packages = {package for package, name in owners if (libraries / name).exists()}
-        for package in {"libc6", "liblua5.1-0-dev", *packages}:
-            same(read(licenses / package), read(f"/usr/share/doc/{package}/copyright"))
-            assert re.search(rf"^{re.escape(package)}: \S+=\d", read(licenses / "README"), re.M)
+        for library in {"libc6", "liblua5.1-0-dev", *packages}:
+            same(read(licenses / library), read(f"/usr/share/doc/{library}/copyright"))
+            assert re.search(rf"^{re.escape(library)}: \S+=\d", read(licenses / "README"), re.M)
         assert {"quoin", "libjs-dygraphs", "Apache-2.0", "LGPL-2.1"} <= set(os.listdir(licenses))
 
 

@@ -137,7 +137,7 @@ def test_the_members_follow_the_replicas_and_clients_notice_nothing(kubelet):
             release.wait_for_size(3)
         same(release.call("CONFIG", "GET", "maxclients")[1], b"77")
         same(release.call("SET", "k", "kept"), b"OK")
-        shell(f"""helm uninstall quoin; kubectl get pvc data-quoin-1 data-quoin-5
+        shell("""helm uninstall quoin; kubectl get pvc data-quoin-1 data-quoin-5
             kubectl delete pvc data-quoin-1""")
         wait_for(lambda: not release.pods(), SECONDS, "the end of the pods")
         shell(f"helm install quoin {REQUIRED},replicas=1")

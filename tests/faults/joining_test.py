@@ -114,6 +114,20 @@ def test_a_founder_without_its_disk_founds_nothing_while_a_seed_has_a_cluster():
         assert "this is the node itself" in founder.log() and "founded" not in founder.log()
 
 
+def test_nodes_that_have_met_a_cluster_found_another_one_after_a_common_restart():
+    with Cluster(3) as cluster:
+        for number in (1, 2):
+            cluster.kill(number)
+        for number in (1, 2):
+            cluster.make(number, [1, 2], join=seeds(cluster, 3)).start(wait=False)
+            wait_for_line(cluster[number], "node 3, which belongs to a cluster")
+        assert "stop all of them" in cluster[1].log() and "founded" not in cluster[1].log()
+        for number in (3, 1, 2):
+            cluster.kill(number)
+        cluster.start(1, 2)
+        wait_for_voters(cluster, 1, 2)
+
+
 def test_no_cluster_is_founded_until_each_node_that_may_have_data_has_answered(tmp_path):
     limit = tmp_path / "limit"
     with Cluster(1, count=2, start=False) as cluster:

@@ -381,6 +381,10 @@ static void log_listed_nodes(struct formation_wait *wait, uint64_t boot_us)
     log_write(options->log, LOG_LEVEL_NOTICE,
               "Waiting for a cluster. A former member rejoins as soon as a majority runs "
               "without it; if that majority is lost, see conf/guide/recovery.md");
+    log_write(
+        options->log, LOG_LEVEL_NOTICE,
+        "Waiting for a cluster. A new one needs all nodes of the directive cluster. If they have "
+        "met an older cluster whose data you have deleted, stop all of them, and start them again");
     log_seeds(wait);
     if (wait->listed.at[0].node == options->identity->node_id)
         log_silent_node(wait);

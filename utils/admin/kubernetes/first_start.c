@@ -55,8 +55,9 @@ static enum cluster_found probe_other_nodes(const struct tool *tool, bool notes)
         enum cluster_found found = probe_node(string_of(&url), node <= with_data);
         if (found == CLUSTER_UNKNOWN && notes)
             tool_note(tool,
-                      "waiting until %s is ready, or has no cluster; if this pod was removed, "
-                      "raise replicas or delete its volume",
+                      "waiting until %s is ready, or has no cluster. If this pod was removed, "
+                      "raise replicas; if it has no majority, see conf/guide/recovery.md; delete "
+                      "its volume only to give up its data",
                       string_of(&url));
         result = found > result ? found : result;
         buf_free(&url);
