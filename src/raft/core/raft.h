@@ -599,6 +599,8 @@ struct raft_peer_status {
     bool has_lost_entries;
     /* The peer has diverged, and needs a snapshot with at least this index; 0: it has not. */
     raft_index repair_index;
+    /* It has diverged, and a quorum has confirmed the history of this leader since. */
+    bool may_be_repaired;
     uint8_t health_level; /* from the last answer of the peer; see raft_set_health_level */
     /* For how long the peer has lacked the oldest entry that it lacks, at least; 0: it has all. */
     uint64_t behind_us;

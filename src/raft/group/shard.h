@@ -471,6 +471,8 @@ bool shard_needs_snapshot(const struct shard *shard, uint64_t index, uint64_t te
 /* True if `from` is the leader of this shard and the snapshot that it offers is needed. The
  * offer may show that this member has diverged. */
 bool shard_accepts_snapshot(struct shard *shard, uint64_t from, const struct store_meta *meta);
+/* True if installing the snapshot may discard entries that this member has committed. */
+bool shard_diverges_from_snapshot(const struct shard *shard, const struct store_meta *meta);
 
 /* These functions call the store_import_ functions for the store of this shard and submit their
  * jobs to the store worker. shard_import_finish and shard_import_abandon return false if there is

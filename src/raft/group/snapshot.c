@@ -91,6 +91,11 @@ bool shard_accepts_snapshot(struct shard *shard, uint64_t from, const struct sto
     return shard_needs_snapshot(shard, meta->applied_index, meta->applied_term);
 }
 
+bool shard_diverges_from_snapshot(const struct shard *shard, const struct store_meta *meta)
+{
+    return raft_has_diverged(shard->raft) || lacks_applied_writes(shard, meta);
+}
+
 static void submit_import_job(struct shard *shard, struct store_import *import,
                               struct worker *worker)
 {

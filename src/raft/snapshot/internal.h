@@ -7,7 +7,7 @@
 #include "raft/snapshot/snapshots.h"
 
 enum {
-    SNAPSHOT_VERSION = 1,
+
     SNAPSHOT_SENDS_MAX = 4,       /* snapshots that a node sends at the same time */
     SNAPSHOT_STILL_US = 30000000, /* a stream without progress for this long is aborted */
 };
@@ -77,6 +77,7 @@ struct receiving {
     struct buf writing; /* complete rows that the current job is writing */
     /* M and N rows, which the object cache needs when the shard switches to the new rows. */
     struct buf meta_rows;
+    bool is_repair;   /* may replace a history that has diverged (raft/core/DIVERGENCE.md) */
     bool is_complete; /* the last chunk has arrived */
     bool is_stopped;  /* the stream was closed before its end */
     bool is_ending;   /* the job that deletes the unused generation was submitted */

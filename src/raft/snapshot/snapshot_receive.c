@@ -7,6 +7,7 @@
 #include "base/codec/lineage.h"
 #include "base/codec/row_key.h"
 #include "base/codec/rows.h"
+#include "base/util/mutants.h"
 #include "base/util/steps.h"
 #include "raft/snapshot/internal.h"
 
@@ -37,13 +38,14 @@ static bool decode_first_message(struct bytes payload, struct receiving *receivi
 {
     struct fields fields = fields_of(payload);
     struct members members;
-    uint8_t version = read_u8(&fields);
+    uint8_t is_repair = read_u8(&fields);
+    receiving->is_repair = is_repair == 1;
     receiving->meta.applied_index = read_u64(&fields);
     receiving->meta.applied_term = read_u64(&fields);
     receiving->meta.stamp_us = read_u64(&fields);
     struct bytes lineage = read_sized(&fields);
     buf_append(&receiving->journal_position, read_sized(&fields));
-    if (fields.is_short || version != SNAPSHOT_VERSION || receiving->meta.applied_index == 0 ||
+    if (fields.is_short || is_repair > 1 || receiving->meta.applied_index == 0 ||
         receiving->meta.applied_index > INDEX_MAX || receiving->meta.applied_term == 0 ||
         !lineage_is_valid(lineage) || !members_decode(fields.rest, &members) ||
         !members_have_voter(&members)) /* the Raft core asserts this, so it is checked here (L11) */
@@ -53,6 +55,13 @@ static bool decode_first_message(struct bytes payload, struct receiving *receivi
     buf_append(&receiving->lineage, lineage);
     receiving->meta.lineage = buf_bytes(&receiving->lineage);
     return true;
+}
+
+/* A leader that only helps a follower to catch up may itself have the history of a minority. */
+static bool may_replace_rows(const struct shard *shard, const struct receiving *receiving)
+{
+    return receiving->is_repair || !shard_diverges_from_snapshot(shard, &receiving->meta) ||
+           NODE_MUTANT(copies_take_any_snapshot_as_repair);
 }
 
 /* Accepts or refuses a stream. A shard receives one snapshot at a time. A refused stream is
@@ -69,7 +78,8 @@ void receiving_handle_open(struct snapshots *snapshots, const struct peers_input
                              .moved_us = snapshots->now_us};
     if (!decode_first_message(input->stream.payload, &next) || receiving->state != RECEIVING_NONE ||
         !shard_accepts_journal_position(shard, buf_bytes(&next.journal_position)) ||
-        !shard_accepts_snapshot(shard, input->node, &next.meta)) {
+        !shard_accepts_snapshot(shard, input->node, &next.meta) ||
+        !may_replace_rows(shard, &next)) {
         snapshots_stop_stream(snapshots, input->node, input->stream.stream, false);
         receiving_free(&next);
         return;
@@ -175,6 +185,10 @@ static void publish_snapshot(struct snapshots *snapshots, uint32_t id, struct re
 {
     struct shard *shard = shard_at(snapshots, id);
     ASSERT(receiving->is_complete && receiving->arrived.size == 0 && receiving->writing.size == 0);
+    if (!may_replace_rows(shard, receiving)) {
+        abort_receiving(snapshots, id, receiving, "the history of this node has diverged from it");
+        return;
+    }
     if (!shard_import_finish(shard, &receiving->import, &receiving->meta,
                              snapshots->options.store_worker)) {
         abort_receiving(snapshots, id, receiving, "the log already has newer entries");

@@ -270,7 +270,7 @@ static void wait_for_copy(struct copies *copies, int at)
 }
 
 /* The copies have different ages, and lack elections as well as writes. */
-static void make_past(struct copies *copies)
+static void make_past(struct copies *copies, uint64_t elections_min)
 {
     struct cluster *cluster = copies->cluster;
     cluster_wait_for(cluster, cluster_has_converged, "to agree before the copies");
@@ -278,7 +278,7 @@ static void make_past(struct copies *copies)
         wait_for_copy(copies, at);
         write_for(copies, 100000);
     }
-    for (uint64_t left = prng_below(&cluster->prng, 3); left > 0; left--) {
+    for (uint64_t left = elections_min + prng_below(&cluster->prng, 3); left > 0; left--) {
         for (uint32_t id = 0; id < cluster->shards; id++)
             cluster_transfer(cluster, id);
         write_for(copies, 1000000);
@@ -430,12 +430,16 @@ static void check_transfers(struct copies *copies)
 
 void copies_run(uint64_t seed, bool is_traced)
 {
+    /* The leader has compacted what the copies lack, so no append shows their divergence. */
+    bool needs_snapshots = seed % 7 == 5;
     struct copies copies = {.scenario = {.step = step, .hang_up = hang_up}, .victim.node = -1};
     struct cluster *cluster = copies.cluster =
         cluster_new(seed, is_traced, seed % 3 == 0 ? MODE_REPLICAS : MODE_NONE, &copies.scenario);
     for (int at = 0; at < cluster->node_count; at++) {
         cluster->nodes[at].world.options.lose_rows = 0; /* That would be a second loss. */
         cluster->nodes[at].world.config.maxdata = 0;
+        if (needs_snapshots)
+            cluster->nodes[at].world.config.log_tail = 0;
         cluster->nodes[at].world.config.maxmemory_policy = CONFIG_POLICY_NOEVICTION;
     }
     cluster_run_with_faults(cluster);
@@ -444,9 +448,10 @@ void copies_run(uint64_t seed, bool is_traced)
     cluster->loses_writes = cluster->reuses_terms = cluster->tears_transactions = true;
     cluster->options.step_us_max = 10000;
     for (int at = 0; at < cluster->node_count; at++)
-        cluster->nodes[at].world.config.flush_age_ms = prng_below(&cluster->prng, 2) ? 1 : 60000;
-    make_past(&copies);
-    if (seed % 7 == 2)
+        cluster->nodes[at].world.config.flush_age_ms =
+            needs_snapshots || prng_below(&cluster->prng, 2) ? 1 : 60000;
+    make_past(&copies, needs_snapshots ? 3 : 0); /* The new term of the copies is then lower. */
+    if (seed % 7 == 2 || needs_snapshots)
         go_back_behind_leader(&copies);
     else
         go_back_together(&copies);

@@ -332,21 +332,26 @@ static void too_much_log_after_a_snapshot_aborts_it(void **state)
 
 /* ---- offers of snapshots that must be refused (L11) ---- */
 
-static void offer(struct world *world, struct side *from, struct side *to, uint8_t version,
+enum offer_kind { ORDINARY, DAMAGED, FOREIGN, FOREIGN_REPAIR };
+
+/* Returns whether the offer is accepted. It has the lineage of the sender, unless it is foreign. */
+static bool offer(struct world *world, struct side *from, struct side *to, enum offer_kind kind,
                   uint64_t index, uint64_t term, struct bytes members)
 {
     struct buf payload = {0};
     uint64_t stream;
-    put_u8(&payload, version);
+    put_u8(&payload, kind == DAMAGED ? 2 : kind == FOREIGN_REPAIR);
     put_u64(&payload, index);
     put_u64(&payload, term);
-    put_u64(&payload, 1);
+    put_u64(&payload, shard_stamp_at_us(from->trio->shard, shard_last_index(from->trio->shard)));
+    put_sized(&payload, kind < FOREIGN ? shard_lineage(from->trio->shard) : BYTES_LITERAL(""));
+    put_sized(&payload, BYTES_LITERAL("")); /* the position of the journal */
     buf_append(&payload, members);
     assert_int_equal(
         peers_stream_open(from->peers, to->trio->node, 0, buf_bytes(&payload), &stream), PEERS_OK);
     buf_free(&payload);
     turns(world, 5);
-    assert_int_equal(snapshots_counts(to->snapshots).receiving, 0);
+    return snapshots_counts(to->snapshots).receiving > 0;
 }
 
 static void an_offer_that_is_damaged_useless_or_not_from_the_leader_is_refused(void **state)
@@ -362,22 +367,48 @@ static void an_offer_that_is_damaged_useless_or_not_from_the_leader_is_refused(v
     struct members members = *shard_members(leader->shard);
     struct buf good = members_bytes(&members);
     uint64_t last = shard_last_index(leader->shard), term = shard_status(leader->shard).term;
-    offer(world, from, to, 2, last + 9, term, buf_bytes(&good));
-    offer(world, from, to, 1, 0, term, buf_bytes(&good));
-    offer(world, from, to, 1, UINT64_MAX, term, buf_bytes(&good));
-    offer(world, from, to, 1, last + 9, 0, buf_bytes(&good));
-    offer(world, from, to, 1, last + 9, term + 1, buf_bytes(&good));
+    assert_false(offer(world, from, to, DAMAGED, last + 9, term, buf_bytes(&good)));
+    assert_false(offer(world, from, to, ORDINARY, 0, term, buf_bytes(&good)));
+    assert_false(offer(world, from, to, ORDINARY, UINT64_MAX, term, buf_bytes(&good)));
+    assert_false(offer(world, from, to, ORDINARY, last + 9, 0, buf_bytes(&good)));
+    assert_false(offer(world, from, to, ORDINARY, last + 9, term + 1, buf_bytes(&good)));
     /* The receiver already has these rows. */
-    offer(world, from, to, 1, last, term, buf_bytes(&good));
-    offer(world, from, to, 1, last + 9, term, BYTES_LITERAL("no members"));
-    offer(world, third, to, 1, last + 9, term, buf_bytes(&good));
+    assert_false(offer(world, from, to, ORDINARY, last, term, buf_bytes(&good)));
+    assert_false(offer(world, from, to, ORDINARY, last + 9, term, BYTES_LITERAL("no members")));
+    assert_false(offer(world, third, to, ORDINARY, last + 9, term, buf_bytes(&good)));
     for (uint32_t i = 0; i < members.count; i++)
         members.at[i].is_voter = false;
     struct buf nobody = members_bytes(&members);
-    offer(world, from, to, 1, last + 9, term, buf_bytes(&nobody));
+    assert_false(offer(world, from, to, ORDINARY, last + 9, term, buf_bytes(&nobody)));
+    assert_true(offer(world, from, to, ORDINARY, last + 9, term, buf_bytes(&good)));
     buf_free(&good);
     buf_free(&nobody);
     world_free(world);
+}
+
+static bool accepts_foreign_history(enum offer_kind kind)
+{
+    struct world *world = world_new();
+    struct trio_side *leader = trio_serve(&world->trio);
+    propose(world, leader, 3, 100);
+    turns(world, 20);
+    struct side *to = side_of(world, trio_other(&world->trio, leader, NULL));
+    struct buf members = members_bytes(shard_members(leader->shard));
+    to->trio->is_cut =
+        true; /* Otherwise the leader would learn of the divergence, and repair it. */
+    bool is_accepted =
+        offer(world, side_of(world, leader), to, kind, shard_last_index(leader->shard) + 9,
+              shard_status(leader->shard).term, buf_bytes(&members));
+    buf_free(&members);
+    world_free(world);
+    return is_accepted;
+}
+
+static void only_a_repair_replaces_writes_that_the_follower_has_applied(void **state)
+{
+    (void)state;
+    assert_false(accepts_foreign_history(FOREIGN));
+    assert_true(accepts_foreign_history(FOREIGN_REPAIR));
 }
 
 /* ---- log retention ---- */
@@ -421,6 +452,7 @@ int main(void)
         cmocka_unit_test(a_stream_without_progress_is_aborted),
         cmocka_unit_test(too_much_log_after_a_snapshot_aborts_it),
         cmocka_unit_test(an_offer_that_is_damaged_useless_or_not_from_the_leader_is_refused),
+        cmocka_unit_test(only_a_repair_replaces_writes_that_the_follower_has_applied),
         cmocka_unit_test(the_log_waits_for_a_member_that_pauses_up_to_a_limit_and_for_some_seconds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
