@@ -65,6 +65,7 @@ void bulk_loader_free(struct bulk_loader *loader)
         !bulk_loader_discard_incomplete(loader->options.disk, loader->options.dir, &was_incomplete,
                                         &loader->error))
         buf_clear(&loader->error);
+    buf_free(&loader->current_name);
     buf_free(&loader->row_key);
     buf_free(&loader->head);
     buf_free(&loader->rows);

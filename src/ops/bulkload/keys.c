@@ -16,6 +16,8 @@ static bool begin_in_shard(struct bulk_loader *loader, struct bytes key, uint32_
 {
     ASSERT(loader->service_key.ksid == 0 || bulk_loader_error(loader) != NULL);
     loader->tokens.takes_elements = false;
+    buf_clear(&loader->current_name);
+    buf_append(&loader->current_name, key);
     loader->current = (struct bulk_loader_key){
         .shard = shard, .slot = slot, .object_id = has_elements ? ++loader->object_count : 0};
     return key.size <= ROW_KEY_NAME_MAX ||
@@ -52,9 +54,10 @@ bool bulk_loader_put_head(struct bulk_loader *loader, int database, struct bytes
     return put_key_rows(loader, keyspace_initial_id(database), key, head, due_ms);
 }
 
-static bool decode_head(struct bulk_loader *loader, struct bytes value, struct head *head)
+static bool decode_head(struct bulk_loader *loader, struct bytes key, struct bytes value,
+                        struct head *head)
 {
-    return head_row_decode(value, head) || bulk_loader_fail(loader, "the row of a key is damaged");
+    return head_row_decode(value, head) || bulk_loader_fail_damaged(loader, key);
 }
 
 /* Returns the value of a K row with the object id of the current key, and without its page index,
@@ -75,7 +78,7 @@ bool bulk_loader_add_key(struct bulk_loader *loader, int database, struct bytes 
                          struct bytes value)
 {
     struct head head;
-    return decode_head(loader, value, &head) &&
+    return decode_head(loader, key, value, &head) &&
            bulk_loader_begin_key(loader, key, head.object_id != 0) &&
            bulk_loader_put_head(loader, database, key, replace_object_id(loader, value, &head),
                                 head_row_earliest_expiry_ms(value));
@@ -87,12 +90,11 @@ bool bulk_loader_add_service_key(struct bulk_loader *loader, int keyspace, struc
     struct head head;
     uint16_t slot = service_slot_of_key(&loader->options.slot_rules, keyspace, key);
     uint32_t shard = slot_map_shard_of_slot(&loader->slot_map, slot);
-    if (bulk_loader_error(loader) != NULL || !decode_head(loader, value, &head) ||
+    if (bulk_loader_error(loader) != NULL || !decode_head(loader, key, value, &head) ||
         !begin_in_shard(loader, key, shard, slot, head.object_id != 0))
         return false;
     struct bulk_loader_service_key *added = &loader->service_key;
     added->ksid = keyspace_initial_id(keyspace);
-    buf_append(&added->name, key);
     buf_append(&added->head, replace_object_id(loader, value, &head));
     if (head.object_id != 0 && type_is_always_paged(head.type))
         added->index = page_index_new(loader, head.type);
@@ -112,7 +114,7 @@ static bool put_service_key_rows(struct bulk_loader *loader)
         paged_free(paged);
         head = buf_bytes(&loader->head);
     }
-    return put_key_rows(loader, added->ksid, buf_bytes(&added->name), head,
+    return put_key_rows(loader, added->ksid, buf_bytes(&loader->current_name), head,
                         head_row_earliest_expiry_ms(head));
 }
 
@@ -125,7 +127,6 @@ bool bulk_loader_end_service_key(struct bulk_loader *loader)
 
 void bulk_loader_drop_service_key(struct bulk_loader *loader)
 {
-    buf_free(&loader->service_key.name);
     buf_free(&loader->service_key.head);
     page_index_free(loader->service_key.index);
     loader->service_key = (struct bulk_loader_service_key){0};
@@ -140,7 +141,7 @@ bool bulk_loader_add_element(struct bulk_loader *loader, struct bytes element, s
         return bulk_loader_add_token_element(loader, element, value);
     ASSERT(current->object_id != 0);
     if (element.size > ROW_KEY_NAME_MAX)
-        return bulk_loader_fail(loader, "the row of an element is damaged");
+        return bulk_loader_fail_damaged(loader, buf_bytes(&loader->current_name));
     struct page_index *index = loader->service_key.index;
     if (index != NULL && !page_index_add(index, element, value))
         return false;
@@ -154,7 +155,7 @@ bool bulk_loader_put_token(struct bulk_loader *loader, uint32_t shard, struct by
 {
     struct head head;
     uint16_t slot = slot_map_range(&loader->slot_map, shard).first;
-    return decode_head(loader, value, &head) &&
+    return decode_head(loader, token, value, &head) &&
            begin_in_shard(loader, token, shard, slot, head.object_id != 0) &&
            put_key_rows(loader, KEYSPACE_TOKENS_ID, token, replace_object_id(loader, value, &head),
                         head.expire_ms);

@@ -40,8 +40,9 @@ void page_index_free(struct page_index *index)
 static bool fail(const struct page_index *index)
 {
     const char *error = sorter_error(index->derived);
-    return bulk_loader_fail(index->loader, "%s",
-                            error != NULL ? error : "the row of an element is damaged");
+    struct bulk_loader *loader = index->loader;
+    return error != NULL ? bulk_loader_fail(loader, "%s", error)
+                         : bulk_loader_fail_damaged(loader, buf_bytes(&loader->current_name));
 }
 
 static bool pass_to_builder(struct page_index *index, struct bytes key, struct bytes value)

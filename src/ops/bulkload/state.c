@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/util/endian.h"
+#include "base/util/words.h"
 
 const char *bulk_loader_error(const struct bulk_loader *loader)
 {
@@ -22,6 +23,16 @@ bool bulk_loader_fail(struct bulk_loader *loader, const char *format, ...)
     va_end(arguments);
     if (loader->error.size == 0)
         buf_append(&loader->error, bytes_of(text, strlen(text) + 1));
+    return false;
+}
+
+bool bulk_loader_fail_damaged(struct bulk_loader *loader, struct bytes key)
+{
+    struct buf name = {0};
+    words_append_ascii(&name, key);
+    (void)bulk_loader_fail(loader, "there is a damaged row in %.*s", (int)name.size,
+                           (const char *)name.data);
+    buf_free(&name);
     return false;
 }
 

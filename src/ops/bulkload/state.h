@@ -37,7 +37,7 @@ struct bulk_loader_tokens {
 /* A key of a service, until bulk_loader_end_service_key. */
 struct bulk_loader_service_key {
     uint32_t ksid; /* 0: there is none */
-    struct buf name, head;
+    struct buf head;
     struct page_index *index; /* NULL: its type needs none */
 };
 
@@ -48,6 +48,7 @@ struct bulk_loader {
     struct sorter *sorter;
     bool has_begun, is_complete; /* BUILDING was written; it was deleted again */
     struct bulk_loader_key current;
+    struct buf current_name;
     struct bulk_loader_tokens tokens;
     struct bulk_loader_service_key service_key;
     /* Object ids count from 1. Leaders put their term into the upper bits, which is never 0. */
@@ -60,6 +61,7 @@ struct bulk_loader {
 /* Records the first error. Returns false. */
 bool bulk_loader_fail(struct bulk_loader *loader, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+bool bulk_loader_fail_damaged(struct bulk_loader *loader, struct bytes key);
 
 /* Clears loader->row_key except for the number of the shard, and returns it. The caller appends a
  * row key, and then calls bulk_loader_put_row. */

@@ -33,7 +33,7 @@ static bool add_row(struct bulk_loader *loader, uint8_t kind, struct bytes eleme
         buf_append_u8(key, kind);
         buf_append(key, element);
         if (key->size > ROWS_KEY_MAX)
-            return bulk_loader_fail(loader, "the row of a token is damaged");
+            return bulk_loader_fail_damaged(loader, buf_bytes(&tokens->name));
         if (!sorter_add(tokens->sorter, ROW_PUT_NEW, buf_bytes(key), value))
             return fail_sorting(loader);
     }
@@ -48,7 +48,7 @@ bool bulk_loader_add_token(struct bulk_loader *loader, struct slot_range slots, 
     if (bulk_loader_error(loader) != NULL)
         return false;
     if (!head_row_decode(value, &head))
-        return bulk_loader_fail(loader, "the row of a token is damaged");
+        return bulk_loader_fail_damaged(loader, token);
     if (tokens->sorter == NULL)
         tokens->sorter = bulk_loader_new_small_sorter(loader);
     tokens->first_shard = slot_map_shard_of_slot(&loader->slot_map, slots.first);

@@ -190,6 +190,30 @@ static void a_repeated_key_fails_the_build_and_leaves_nothing(void **state)
     end(&site);
 }
 
+static void expect_damage_and_end(struct site *site, bool is_added)
+{
+    assert_false(is_added);
+    assert_false(bulk_loader_finish(site->loader));
+    assert_string_equal(bulk_loader_error(site->loader), "there is a damaged row in \"jobs\"");
+    end(site);
+}
+
+static void the_error_for_a_damaged_row_names_its_key_token_or_queue(void **state)
+{
+    (void)state;
+    struct site site;
+    struct bytes name = BYTES_LITERAL("jobs"), junk = BYTES_LITERAL("\xff");
+    begin(&site);
+    expect_damage_and_end(&site, bulk_loader_add_key(site.loader, 0, name, junk));
+    begin(&site);
+    expect_damage_and_end(
+        &site, bulk_loader_add_token(site.loader, (struct slot_range){0, 0}, name, junk));
+    begin(&site);
+    struct bytes queue_head = BYTES_LITERAL("\7\6\x9\0\0\0\0\0\0\0\1\0\0\0");
+    assert_true(bulk_loader_add_service_key(site.loader, KEYSPACE_QUEUES, name, queue_head));
+    expect_damage_and_end(&site, bulk_loader_add_element(site.loader, junk, junk));
+}
+
 static void a_directory_with_data_is_refused_and_not_changed(void **state)
 {
     (void)state;
@@ -212,6 +236,7 @@ int main(void)
         cmocka_unit_test(keys_get_their_shard_a_new_object_id_and_counts),
         cmocka_unit_test(tokens_reach_each_shard_with_their_slots_and_the_catalog_the_first),
         cmocka_unit_test(a_repeated_key_fails_the_build_and_leaves_nothing),
+        cmocka_unit_test(the_error_for_a_damaged_row_names_its_key_token_or_queue),
         cmocka_unit_test(a_directory_with_data_is_refused_and_not_changed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
