@@ -172,6 +172,19 @@ def test_the_archive_sets_up_the_service_and_upgrades_it():
             machine.run("quoin-admin", "backup", "/tmp/backup")
 
 
+def test_the_archive_neither_replaces_nor_deletes_the_programs_of_make_install():
+    with Machine() as machine:
+        run("mount", "-t", "tmpfs", "tmpfs", machine.path("/opt"))
+        run("cp", "-a", unpacked(), machine.path("/opt/quoin-1"))
+        script, program = "/opt/quoin-1/set-up-service", "/usr/local/bin/quoin-admin"
+        machine.run(script)
+        machine.run("install", "/opt/quoin-1/bin/quoin-admin", "/tmp/copy")
+        machine.run("mv", "/tmp/copy", program)
+        assert f"{program} belongs to another" in machine.run(script, code=2)
+        machine.run(script, "--remove")
+        same(machine.run("sh", "-c", "echo /usr/local/bin/quoin-*").split(), [program])
+
+
 def test_the_archive_and_the_package_refuse_to_be_mixed():
     with Machine() as machine:
         run("mount", "-t", "tmpfs", "tmpfs", machine.path("/opt"))
