@@ -171,6 +171,7 @@ def test_with_tls_a_backup_starts_a_new_cluster_but_does_not_replace_a_lost_volu
         old.wait_for_size(1)
         same(old.call("SET", "k", "saved"), b"OK")
         wait_until_it_answers(minio, "HTTP", 9000, "/minio/health/cluster")
+        kubelet.retried.add("quoin-b-1")
         shell(f"""kubectl create job now --from=cronjob/quoin-a
             kubectl wait job/now --for=condition=Complete --timeout=60s
             helm install quoin-b {values},shards=2,sentinel.enabled=true \
@@ -178,6 +179,7 @@ def test_with_tls_a_backup_starts_a_new_cluster_but_does_not_replace_a_lost_volu
         wait_for(lambda: "there is no backup" in new.log_of(1), SECONDS)
         shell("helm upgrade quoin-b conf/helm --reuse-values --set restore.from=s3://bucket/a")
         new.wait_for_size(3)
+        kubelet.retried.clear()
         same(new.call("GETSET", "k", "newer"), b"saved")
         with Client(26379, host=new.addresses("-sentinel")[0], tls=tls) as client:
             host, port = wait_for(lambda: client("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"))

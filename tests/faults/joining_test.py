@@ -141,6 +141,27 @@ def test_no_cluster_is_founded_until_each_node_that_may_have_data_has_answered(t
         wait_for_voters(cluster, 1, 2)
 
 
+def test_a_cluster_is_founded_when_the_silent_node_can_no_longer_have_data(tmp_path):
+    limit = tmp_path / "limit"
+    limit.write_text("1 2\n")
+    with Cluster(1, count=2, start=False) as cluster:
+        founder = cluster.make(1, [1], join=seeds(cluster, 2), node_max_file=limit)
+        founder.start(wait=False)
+        wait_for_line(founder, "Node 2 may have the data")
+        limit.write_text("1\n")
+        wait_for_line(founder, "founded cluster")
+
+
+@pytest.mark.parametrize("text", ["1 x\n", "1 0\n", "1 1 1\n"])
+def test_no_cluster_is_founded_with_an_invalid_second_number(tmp_path, text):
+    limit = tmp_path / "limit"
+    limit.write_text(text)
+    with Cluster(1, count=2, start=False) as cluster:
+        founder = cluster.make(1, [1], join=seeds(cluster, 2), node_max_file=limit)
+        founder.start(wait=False)
+        wait_for_line(founder, "None is founded until")
+
+
 def test_a_node_that_was_first_started_without_join_is_refused_unless_it_has_members():
     with Cluster(1, count=2, start=False) as cluster:
         first = cluster.make(1, [])

@@ -150,6 +150,7 @@ class Pod:
                 sidecars.append(self.start(container))
                 continue
             while self.start(container).wait() != 0:
+                assert self.name in self.kubelet.retried, container["name"]
                 assert not self.is_deleted.wait(1), container["name"]
         container, = self.spec["containers"]
         if self.spec["restartPolicy"] == "Always":
@@ -165,10 +166,11 @@ class Pod:
 
 
 class Kubelet:
-    """`names` maps each host name to its addresses. The containers end with the namespaces."""
+    """`names` maps each host name to its addresses. The containers end with the namespaces.
+    An init container may fail only in the pods that `retried` names."""
 
     def __init__(self, api, image):
-        self.api, self.image = api, image
+        self.api, self.image, self.retried = api, image, set()
         self.pods, self.names, self.claims, self.failures = {}, {}, set(), []
         write(HOSTS, "")
         write(f"{image}/etc/hosts", "")

@@ -366,7 +366,7 @@ static void log_silent_node(const struct formation_wait *wait)
     else
         log_write(options->log, LOG_LEVEL_NOTICE,
                   "Waiting for a cluster. Node %llu may have the data (node-max-file), so none is "
-                  "founded until it answers. In Kubernetes, raise replicas, or delete its volume",
+                  "founded until it answers. Start it, or delete its volume",
                   (ull)node);
 }
 
