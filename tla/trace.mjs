@@ -98,6 +98,7 @@ class Tracer {
     for (const each of [args, ...others]) {
       const { problem } = this.run(each, BUG_BATCH);
       if (problem === null) continue;
+      if (each !== args) console.log(`# to save the search, store ${each.join(' ')} in BUGS`);
       const { problem: without } = this.run(each.filter((arg) => arg !== bug));
       this.say(without === null, `refuses ${each.join(' ')}: ${problem}`, `and without the bug: ${without}`);
       return;

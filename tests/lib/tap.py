@@ -48,12 +48,13 @@ def faults_in(code, output):
 
 
 def check(*words, computes=False):
-    """Fails the test unless the program passes."""
+    """Fails the test unless the program passes. Returns its output."""
     code, output = run(*words, computes=computes)
     print(output)
     if faults := faults_in(code, output):
         command = [f"QUOIN_SOAK={OPTIONS.seed}"] * OPTIONS.soak + list(map(str, words))
         pytest.fail("\n".join([*faults, f"to repeat: {' '.join(command)}"]), pytrace=False)
+    return output
 
 
 def programs(pattern, **marks):

@@ -1,5 +1,8 @@
 """The models of tla/, and traces of the C code against them (tla/README.md)."""
 
+import re
+import warnings
+
 import pytest
 
 import tap
@@ -30,4 +33,6 @@ def test_the_output_of_tlc_is_understood():
     ("Transactions", "txn_trace", 30)])
 def test_the_model_allows_what_the_code_does(model, program, soak_seeds):
     seeds = [f"{OPTIONS.seed}:{soak_seeds}"] if OPTIONS.soak else []
-    tap.check("tla/trace", model, built(f"faults/{program}"), *seeds, computes=True)
+    output = tap.check("tla/trace", model, built(f"faults/{program}"), *seeds, computes=True)
+    for advice in re.findall("to save the search.*", output):
+        warnings.warn(f"{advice} of the translator for {model}")
