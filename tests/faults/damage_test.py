@@ -193,11 +193,11 @@ def test_a_directory_of_another_format_is_refused():
         path = files(server, "quoin.id")[0]
         with open(path) as file:
             text = file.read()
-        assert text.startswith("quoin-id 13\n"), text
-        for number, age in ((5, "older"), (14, "newer")):
+        assert text.startswith("quoin-id 14\n"), text
+        for number, age in ((5, "older"), (15, "newer")):
             with open(path, "w") as file:
-                file.write(text.replace("quoin-id 13\n", f"quoin-id {number}\n", 1))
-            is_refused(server, f"quoin.id: format {number} is {age} than format 13")
+                file.write(text.replace("quoin-id 14\n", f"quoin-id {number}\n", 1))
+            is_refused(server, f"quoin.id: format {number} is {age} than format 14")
 
 
 def test_a_damaged_identity_is_refused():

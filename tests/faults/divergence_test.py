@@ -246,7 +246,7 @@ def test_half_a_transaction_is_not_served_until_the_operator_accepts_it(kept):
             flush(client)
         cluster.restart(1)
         wait_for_lost_parts(cluster, True)
-        assert f"but shard {1 - kept} has lost its part" in cluster[1].log()
+        assert f"but shard {1 - kept} has lost the history" in cluster[1].log()
         assert "partial-transactions" in admin("status", "-u", url(cluster[1]), "--json",
                                                code=1).stdout
         for number in cluster.servers:

@@ -51,6 +51,12 @@ def test_a_decision_does_not_wait_for_an_entry_that_older_copies_lack():
     tap.check(built("sim/sim_node"), "--copies", "--seeds", "113010264:1", computes=True)
 
 
+@pytest.mark.repeats_others
+def test_a_paused_leader_aborts_no_transaction_that_older_copies_have_committed():
+    code, log = tap.run(built("sim/sim_node"), "--copies", "--seed", "1398", computes=True)
+    assert code == 0 and "has diverged" in log and "accept-partial-transactions" not in log, log
+
+
 @pytest.mark.parametrize("scenario", SCENARIOS)
 def test_whole_nodes_keep_their_laws_in_a_scenario(scenario):
     simulate("sim/sim_node", 150 if OPTIONS.soak else 3, f"--{scenario}")

@@ -5,6 +5,7 @@
  *   "D" id -> positions                                      the transaction is committed
  *   "F"    -> positions                                      only in the entry of a finish
  *   "R" run -> last_index:le64 step_index:le64               the shard depends on another one
+ *   "R" id  -> the same, with last_index 2^64 - 2            it has presumed an abort
  *
  *   id        := shard:be32 term:be64 number:be64
  *   run       := shard:be32 term:be64 stamp_us:be64                of its lineage; encoded as an id

@@ -136,7 +136,8 @@ static struct decision *add_decision(struct decisions *decisions, struct txn_id 
 
 /* ---- lost history ---- */
 
-bool decisions_is_history_lost(struct decisions *decisions, struct txn_id id, uint32_t shard)
+/* Returns whether a quorum has confirmed this leader since the first call for the transaction. */
+static bool is_confirmed_since_doubt(struct decisions *decisions, struct txn_id id, uint32_t shard)
 {
     const struct shard *replica = decisions->exec->shards[shard].shard;
     uint64_t now_us = decisions->exec->now.boot_us;
@@ -152,6 +153,20 @@ bool decisions_is_history_lost(struct decisions *decisions, struct txn_id id, ui
     if (unused != NULL)
         *unused = (struct doubt){.id = id, .shard = shard, .since_us = now_us};
     return false;
+}
+
+bool decisions_is_history_lost(struct decisions *decisions, struct txn_id id, uint32_t shard)
+{
+    return is_confirmed_since_doubt(decisions, id, shard);
+}
+
+bool decisions_is_leader_current(struct decisions *decisions, struct txn_id id, uint32_t shard)
+{
+    const struct shard *replica = decisions->exec->shards[shard].shard;
+    uint64_t now_us = decisions->exec->now.boot_us;
+    return (shard_lead_term(replica) != 0 &&
+            now_us - shard_leadership_confirmed_us(replica, now_us) < SHARD_ELECTION_MIN_US) ||
+           is_confirmed_since_doubt(decisions, id, shard);
 }
 
 /* ---- reporting ---- */
@@ -221,8 +236,8 @@ void decisions_repeat(struct decisions *decisions)
 }
 
 /* No D row means abort only at a leader that has applied all entries of the term of the attempt, or
- * that has written them itself. Such a leader may be deposed: it still knows that it never wrote
- * the row, or has deleted it after the last finish. */
+ * that has written them itself. It knows that it never wrote the row, or has deleted it after the
+ * last finish. */
 void decisions_answer_query(struct decisions *decisions, uint64_t node,
                             const struct txn_message *query)
 {
@@ -241,11 +256,13 @@ void decisions_answer_query(struct decisions *decisions, uint64_t node,
      * commit. */
     bool ignores_attempt = NODE_MUTANT(txn_running_is_aborted) && query->shard != query->id.shard;
     if (decision != NULL ||
-        (coordinators->is_running(coordinators->ctx, query->id) && !ignores_attempt))
+        (coordinators->is_running(coordinators->ctx, query->id) && !ignores_attempt) ||
+        !decisions_is_leader_current(decisions, query->id, es->id))
         return;
     (void)txn_wire_send(
         decisions->wire, node,
-        &(struct txn_message){.kind = TXN_OUTCOME, .id = query->id, .shard = query->shard});
+        &(struct txn_message){
+            .kind = TXN_OUTCOME, .id = query->id, .shard = query->shard, .flags = TXN_PRESUMED});
 }
 
 /* ---- the rows ---- */

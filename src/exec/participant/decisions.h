@@ -41,3 +41,8 @@ uint64_t decisions_count(const struct decisions *decisions);
  * it after the first call: then older copies have replaced that history, and it is useless to wait
  * for it (raft/core/DIVERGENCE.md). */
 bool decisions_is_history_lost(struct decisions *decisions, struct txn_id id, uint32_t shard);
+
+/* Returns whether the leader of `shard` may conclude anything from a missing P or D row. During a
+ * pause, a majority may have returned to older copies that still have it. So a quorum must have
+ * confirmed the leader just now, or since an earlier call for this transaction. */
+bool decisions_is_leader_current(struct decisions *decisions, struct txn_id id, uint32_t shard);

@@ -12,12 +12,14 @@
 
 enum {
     ROWS_MAX = 1 << 16, /* of all shards; enough for each pair of 128 shards */
+    ABORTS_MAX = 64,    /* of one shard; they occur only after a failure */
     ROWS_PER_CHECK = 4096,
     VALUE_SIZE = 16,
 };
 
 /* The last_index of a lost row. No lineage has it, however many runs it has forgotten. */
-#define LOST_INDEX UINT64_MAX
+#define LOST_INDEX  UINT64_MAX
+#define ABORT_INDEX (LOST_INDEX - 1) /* of a presumed abort */
 
 struct dependency {
     struct txn_dependency on; /* as applied; last_index 0: the row is only proposed */
@@ -75,12 +77,30 @@ static uint64_t higher_of(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-static struct dependency *find_or_add(struct shard_dependencies *own, struct txn_dependency on)
+static bool is_abort(const struct dependency *row)
+{
+    return higher_of(row->on.run.last_index, row->proposed_index) == ABORT_INDEX;
+}
+
+static struct txn_dependency dependency_of_id(struct txn_id id)
+{
+    return (struct txn_dependency){id.shard, {.term = id.term, .stamp_us = id.number}};
+}
+
+static struct dependency *find_row(const struct shard_dependencies *own, struct txn_dependency on)
 {
     for (uint32_t i = own->count; i-- > 0;) {
         if (own->rows[i].on.shard == on.shard && lineage_is_same_run(own->rows[i].on.run, on.run))
             return &own->rows[i];
     }
+    return NULL;
+}
+
+static struct dependency *find_or_add(struct shard_dependencies *own, struct txn_dependency on)
+{
+    struct dependency *known = find_row(own, on);
+    if (known != NULL)
+        return known;
     if (own->count == own->capacity) {
         own->capacity += own->capacity / 2 + 2;
         own->rows = mem_realloc(own->rows, own->capacity * sizeof(*own->rows));
@@ -102,11 +122,12 @@ static void note_loss(struct dependencies *dependencies, uint32_t shard, struct 
     const struct exec *exec = dependencies->exec;
     row->is_lost = true;
     dependencies->lost_count++;
-    log_write_limited(exec->log, exec->now.boot_us, LOG_LEVEL_WARNING,
-                      "Shard %u: has its part of a transaction, but shard %u has lost its part "
-                      "from term %llu. A majority has started from older copies of its "
-                      "directories. Clients are refused, unless accept-partial-transactions is set",
-                      shard, row->on.shard, (unsigned long long)row->on.run.term);
+    log_write_limited(
+        exec->log, exec->now.boot_us, LOG_LEVEL_WARNING,
+        "Shard %u: has ended a transaction, but shard %u has lost the history from term %llu on "
+        "which this relied. A majority has started from older copies of its directories. Clients "
+        "are refused, unless accept-partial-transactions is set",
+        shard, row->on.shard, (unsigned long long)row->on.run.term);
 }
 
 static void remove_row(struct dependencies *dependencies, struct shard_dependencies *own,
@@ -124,8 +145,7 @@ void dependencies_apply(struct dependencies *dependencies, uint32_t shard, const
     if (!txn_row_key_decode(row->key, ROW_KIND_DEPENDENCY, &id) ||
         id.shard >= dependencies->exec->shard_count)
         return;
-    struct dependency *known = find_or_add(
-        own, (struct txn_dependency){id.shard, {.term = id.term, .stamp_us = id.number}});
+    struct dependency *known = find_or_add(own, dependency_of_id(id));
     if (row->op == ROW_DELETE || row->value.size != VALUE_SIZE) {
         remove_row(dependencies, own, known);
         return;
@@ -203,7 +223,7 @@ static void delete_old_rows(struct shard_dependencies *own, struct exec_shard *e
 {
     uint32_t count = 0, left = 2;
     for (uint32_t i = 0; i < own->count; i++)
-        count += !own->rows[i].is_deleted;
+        count += !own->rows[i].is_deleted && !is_abort(&own->rows[i]);
     for (struct dependency *row = own->rows; row < own->rows + own->count && left > 0; row++) {
         bool is_unwanted = count > ROWS_MAX / es->exec->shard_count ||
                            (row->on.shard == shard && is_superseded(es->exec, own, row));
@@ -228,6 +248,32 @@ void dependencies_propose(struct dependencies *dependencies, struct exec_shard *
         if (own->count > count)
             delete_old_rows(own, es, on.shard);
     }
+}
+
+void dependencies_propose_abort(struct dependencies *dependencies, struct exec_shard *es,
+                                struct txn_id id)
+{
+    struct shard_dependencies *own = &dependencies->shards[es->id];
+    propose_index(own, es, find_or_add(own, dependency_of_id(id)), ABORT_INDEX);
+    for (uint32_t i = own->count, newer = 0; i-- > 0;) {
+        if (is_abort(&own->rows[i]) && !own->rows[i].is_deleted && newer++ >= ABORTS_MAX)
+            propose_row(es, ROW_DELETE, &own->rows[i], bytes_of(NULL, 0));
+    }
+}
+
+bool dependencies_refute_abort(struct dependencies *dependencies, struct exec_shard *es,
+                               struct txn_id id)
+{
+    const struct shard_dependencies *own = &dependencies->shards[es->id];
+    struct dependency *row = find_row(own, dependency_of_id(id));
+    if (row == NULL || row->on.run.last_index != ABORT_INDEX)
+        return false;
+    if (is_abort(row) && leader_may_change_shard(es)) {
+        open_entry_begin(es);
+        propose_index(own, es, row, LOST_INDEX);
+        open_entry_close_if_full(es);
+    }
+    return true;
 }
 
 /* ---- checking ---- */
@@ -260,7 +306,8 @@ static void check_row(struct dependencies *dependencies, struct exec_shard *es,
                       struct dependency *row)
 {
     struct exec *exec = es->exec;
-    if (row->on.run.last_index == 0 || is_present(exec, row)) {
+    if (row->on.run.last_index == 0 || row->on.run.last_index == ABORT_INDEX ||
+        is_present(exec, row)) {
         end_doubt(dependencies, row);
     } else if (row->doubted_us == 0) {
         row->doubted_us = exec->now.boot_us;

@@ -7,12 +7,16 @@
  *
  *   present --the lineage lacks it--> doubted --both replicas are newer than the doubt--> lost
  *
+ * A presumed abort relies on the absence of a D row. Its R row has the id of the transaction, and
+ * is lost if the first shard reports a commit after all.
+ *
  * While a dependency is lost, the node refuses clients. The leader marks the row, or deletes it
  * with accept-partial-transactions. */
 #pragma once
 
 #include "base/codec/lineage.h"
 #include "base/codec/rows.h"
+#include "base/codec/txn_rows.h"
 
 struct exec;
 struct exec_shard;
@@ -27,6 +31,16 @@ struct lineage_run dependencies_last_step(const struct dependencies *dependencie
  * or a finish must follow in this entry. */
 void dependencies_propose(struct dependencies *dependencies, struct exec_shard *es,
                           struct bytes list, bool is_step);
+
+/* Adds the R row of a presumed abort to the open entry, and deletes the oldest if there are many.
+ */
+void dependencies_propose_abort(struct dependencies *dependencies, struct exec_shard *es,
+                                struct txn_id id);
+
+/* For a commit that finds no participant at the leader. Returns true if it was aborted here, and
+ * this loss is not applied yet: the first shard must then repeat its outcome. */
+bool dependencies_refute_abort(struct dependencies *dependencies, struct exec_shard *es,
+                               struct txn_id id);
 
 /* For the applied put or delete of an R row. Ignores a damaged one (L11). */
 void dependencies_apply(struct dependencies *dependencies, uint32_t shard, const struct row *row);

@@ -365,6 +365,8 @@ static void propose_finish(struct participant *participant)
     }
     if (participant->commits)
         append_dependency(participant);
+    else if (participant->is_abort_presumed)
+        dependencies_propose_abort(participant->participants->dependencies, es, participant->id);
     append_end_rows(participant);
     if (participant->commits)
         locking_note_progress(&participant->locks);

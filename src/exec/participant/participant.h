@@ -56,6 +56,7 @@ struct participant {
 
     struct buf row; /* the value of the applied P row; empty: there is none */
     bool commits;
+    bool is_abort_presumed;
     struct buf positions; /* the value of the F row */
     struct lineage_run decision_run;
     uint64_t finish_index; /* of the entry that deletes the P row */

@@ -141,7 +141,8 @@ static bool has_passed_position(struct participants *participants, const struct 
             continue;
         if (position.index > shard_last_index(es->shard))
             return decisions_is_history_lost(participants->decisions, outcome->id, es->id);
-        return position.index <= shard_applied_index(es->shard);
+        return position.index <= shard_applied_index(es->shard) &&
+               decisions_is_leader_current(participants->decisions, outcome->id, es->id);
     }
     return false;
 }
@@ -158,7 +159,8 @@ static bool handle_outcome(struct participants *participants, uint64_t node,
         remote_waiters_end(es, message->id);
     if ((message->flags & TXN_ENDS_WAIT) != 0 || !exec_leads(es))
         return true;
-    if (participant == NULL && commits && has_passed_position(participants, es, message))
+    if (participant == NULL && commits && has_passed_position(participants, es, message) &&
+        !dependencies_refute_abort(participants->dependencies, es, message->id))
         answer(participants, node, message, TXN_FINISHED, TXN_OK);
     if (participant == NULL)
         return true;
@@ -166,6 +168,7 @@ static bool handle_outcome(struct participants *participants, uint64_t node,
         participant->node = node;
         participant->decision_run = message->run;
     }
+    participant->is_abort_presumed |= (message->flags & TXN_PRESUMED) != 0;
     participant_decide(participant, commits, message->payload);
     return true;
 }

@@ -82,6 +82,7 @@ enum txn_flag {
     /* STEP: the coordinator can repeat the request in its turn among the large requests
      * (exec/task/large_requests.h). */
     TXN_MAY_FAIL_IF_LARGE = 1 << 13,
+    TXN_PRESUMED = 1 << 14, /* OUTCOME: an abort only because the first shard has no D row */
 };
 
 /* Orders transactions for wait-die. It is the same for all attempts of a request. */

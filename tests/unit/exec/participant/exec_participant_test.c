@@ -61,12 +61,20 @@ static const char *await_reply(struct participant_box *p, struct box_client *cli
     return box_reply(client);
 }
 
-static bool has_rows(struct participant_box *p, uint32_t shard, uint8_t kind)
+static int count_rows(struct participant_box *p, uint32_t shard, uint8_t kind)
 {
     struct buf rows = read_rows(p->f, shard, kind);
-    bool has_any = rows.size > 0;
+    struct bytes rest = buf_bytes(&rows);
+    int count = 0;
+    for (struct row row; rows_next(&rest, &row) == ROWS_OK;)
+        count++;
     buf_free(&rows);
-    return has_any;
+    return count;
+}
+
+static bool has_rows(struct participant_box *p, uint32_t shard, uint8_t kind)
+{
+    return count_rows(p, shard, kind) > 0;
 }
 
 /* ---- committing and aborting ---- */
@@ -509,13 +517,44 @@ static void dependencies_on_earlier_terms_are_deleted(void **state)
         lose(p->f, OTHER);
         win(p->f);
     }
-    struct buf rows = read_rows(p->f, FIRST, ROW_KIND_DEPENDENCY);
-    struct bytes rest = buf_bytes(&rows);
-    int count = 0;
-    for (struct row row; rows_next(&rest, &row) == ROWS_OK;)
-        count++;
-    assert_int_equal(count, 2);
-    buf_free(&rows);
+    assert_int_equal(count_rows(p, FIRST, ROW_KIND_DEPENDENCY), 2);
+}
+
+/* The late decision stands for older copies of the first shard, which have the D row. */
+static void a_commit_after_a_presumed_abort_is_a_partial_transaction(void **state)
+{
+    struct participant_box *p = *state;
+    struct attempt *attempt = prepare_change(p);
+    attempt->is_running = false;
+    settle(p);
+    lose(p->f, OTHER);
+    win(p->f);
+    box_turns(&p->f->box, SILENT_TURNS);
+    assert_false(exec_has_partial_transactions(p->f->box.exec));
+    decide(p, attempt);
+    settle(p);
+    assert_true(exec_has_partial_transactions(p->f->box.exec));
+    participant_box_reopen(p);
+    win(p->f);
+    assert_true(exec_has_partial_transactions(p->f->box.exec));
+    p->f->box.limits.accepts_partial_transactions = true;
+    exec_set_limits(p->f->box.exec, p->f->box.limits);
+    box_turns(&p->f->box, SILENT_TURNS);
+    assert_false(exec_has_partial_transactions(p->f->box.exec));
+}
+
+static void only_presumed_aborts_are_remembered_and_only_some(void **state)
+{
+    struct participant_box *p = *state;
+    struct attempt *attempt = prepare_change(p);
+    abort_attempt(p, attempt);
+    settle(p);
+    assert_false(has_rows(p, OTHER, ROW_KIND_DEPENDENCY));
+    for (int i = 0; i < 70; i++) {
+        prepare_change(p)->is_running = false;
+        settle(p);
+    }
+    assert_int_equal(count_rows(p, OTHER, ROW_KIND_DEPENDENCY), 64);
 }
 
 static void a_restart_finishes_a_decided_transaction_and_aborts_another(void **state)
@@ -759,6 +798,8 @@ int main(void)
         TEST(a_new_leader_keeps_the_locks_until_the_finish_is_applied),
         TEST(a_participant_does_not_wait_for_a_term_that_its_first_shard_has_lost),
         TEST(dependencies_on_earlier_terms_are_deleted),
+        TEST(a_commit_after_a_presumed_abort_is_a_partial_transaction),
+        TEST(only_presumed_aborts_are_remembered_and_only_some),
         TEST(a_restart_finishes_a_decided_transaction_and_aborts_another),
         TEST(a_replica_does_not_read_a_key_of_a_prepared_participant),
         TEST(a_follower_read_goes_to_the_leader_if_a_prepared_participant_has_its_key),
