@@ -277,7 +277,7 @@
     X(follower_reads_do_not_wait)                                                                  \
     /* L4: A snapshot with a later term and time counts as having all writes of the follower. */   \
     X(copies_accept_any_later_snapshot)                                                            \
-    /* L4: A diverged follower installs a snapshot of a leader that takes it for lagging. */       \
+    /* L4: A diverged follower installs a snapshot of a leader that no quorum has confirmed. */    \
     X(copies_take_any_snapshot_as_repair)                                                          \
     /* L4: A replica that has diverged continues to serve reads. */                                \
     X(copies_leave_diverged_replicas_readable)                                                     \

@@ -62,6 +62,12 @@ bool raft_is_verified(const struct raft *raft)
            (!raft->follower.has_diverged && raft->follower.matched >= raft->commit);
 }
 
+bool raft_has_followed_since(const struct raft *raft, raft_term term, uint64_t round)
+{
+    return raft->hard.term == term && raft->follower.leader_round != 0 &&
+           raft->follower.first_round <= round;
+}
+
 /* ---- the leader's half ---- */
 
 /* While this leader was paused, a majority may have started from older copies, and have committed

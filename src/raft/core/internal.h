@@ -194,6 +194,7 @@ struct raft_follower {
     bool health_level_report_due; /* a heartbeat has arrived; see raft_report_health_level */
     uint64_t leader_round;      /* the newest heartbeat round that was received from this leader */
     bool entries_lost;          /* the field of the same name in the heartbeat of this round */
+    uint64_t first_round;       /* the first value of leader_round other than 0 */
     bool loss_report_due;       /* no raft_ready has reported yet that entries_lost was set */
     bool has_diverged;          /* see raft_has_diverged */
     bool divergence_report_due; /* no raft_ready has reported yet that has_diverged was set */

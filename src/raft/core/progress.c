@@ -275,8 +275,6 @@ size_t raft_peers(const struct raft *raft, struct raft_peer_status *out)
             .has_lost_rows = peer->rows_lost,
             .has_lost_entries = peer->match < peer->lost_match,
             .repair_index = raft_peer_repair_index(raft, peer),
-            .may_be_repaired =
-                peer->diverged_last != 0 && raft_peer_may_be_repaired(raft, peer, raft->applied),
             .health_level = peer->health_level,
             .behind_us = peer->is_catching_up ? raft->now_us - peer->catch_up_since_us : 0,
             .is_caught_up = raft_peer_is_caught_up(raft, peer),

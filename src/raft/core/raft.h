@@ -441,6 +441,9 @@ bool raft_has_diverged(const struct raft *raft);
 void raft_note_divergence(struct raft *raft);
 /* True if this node leads, or its committed entries are known to be in the log of its leader. */
 bool raft_is_verified(const struct raft *raft);
+/* True if this node has followed the leader of `term` since this heartbeat round or an earlier one.
+ * A quorum that has confirmed the round is then newer than any other history of this node. */
+bool raft_has_followed_since(const struct raft *raft, raft_term term, uint64_t round);
 
 /* True from a start with memory_lost until a snapshot is installed, or a new epoch begins. */
 bool raft_has_lost_memory(const struct raft *raft);
@@ -599,8 +602,6 @@ struct raft_peer_status {
     bool has_lost_entries;
     /* The peer has diverged, and needs a snapshot with at least this index; 0: it has not. */
     raft_index repair_index;
-    /* It has diverged, and a quorum has confirmed the history of this leader since. */
-    bool may_be_repaired;
     uint8_t health_level; /* from the last answer of the peer; see raft_set_health_level */
     /* For how long the peer has lacked the oldest entry that it lacks, at least; 0: it has all. */
     uint64_t behind_us;

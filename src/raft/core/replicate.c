@@ -507,6 +507,8 @@ void raft_on_heartbeat(struct raft *raft, const struct raft_message *message)
         raft_note_divergence(raft);
     raft_note_refill_index(raft, heartbeat);
     raise_commit(raft, heartbeat->commit);
+    if (raft->follower.leader_round == 0)
+        raft->follower.first_round = heartbeat->round;
     if (heartbeat->round > raft->follower.leader_round) {
         raft->follower.leader_round = heartbeat->round;
         raft->follower.loss_report_due |= heartbeat->entries_lost && !raft->follower.entries_lost;

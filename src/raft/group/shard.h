@@ -473,6 +473,7 @@ bool shard_needs_snapshot(const struct shard *shard, uint64_t index, uint64_t te
 bool shard_accepts_snapshot(struct shard *shard, uint64_t from, const struct store_meta *meta);
 /* True if installing the snapshot may discard entries that this member has committed. */
 bool shard_diverges_from_snapshot(const struct shard *shard, const struct store_meta *meta);
+bool shard_has_followed_since(const struct shard *shard, uint64_t term, uint64_t round);
 
 /* These functions call the store_import_ functions for the store of this shard and submit their
  * jobs to the store worker. shard_import_finish and shard_import_abandon return false if there is

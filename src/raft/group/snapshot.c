@@ -96,6 +96,11 @@ bool shard_diverges_from_snapshot(const struct shard *shard, const struct store_
     return raft_has_diverged(shard->raft) || lacks_applied_writes(shard, meta);
 }
 
+bool shard_has_followed_since(const struct shard *shard, uint64_t term, uint64_t round)
+{
+    return raft_has_followed_since(shard->raft, term, round);
+}
+
 static void submit_import_job(struct shard *shard, struct store_import *import,
                               struct worker *worker)
 {

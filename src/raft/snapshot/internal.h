@@ -77,10 +77,10 @@ struct receiving {
     struct buf writing; /* complete rows that the current job is writing */
     /* M and N rows, which the object cache needs when the shard switches to the new rows. */
     struct buf meta_rows;
-    bool is_repair;   /* may replace a history that has diverged (raft/core/DIVERGENCE.md) */
-    bool is_complete; /* the last chunk has arrived */
-    bool is_stopped;  /* the stream was closed before its end */
-    bool is_ending;   /* the job that deletes the unused generation was submitted */
+    uint64_t term, round; /* at the offer: the term of this node, and the confirmed round */
+    bool is_complete;     /* the last chunk has arrived */
+    bool is_stopped;      /* the stream was closed before its end */
+    bool is_ending;       /* the job that deletes the unused generation was submitted */
     struct store_import import;
     size_t credit_due; /* received bytes for which the sender has not got new credit yet */
     uint64_t begun_us, moved_us;

@@ -38,14 +38,13 @@ static bool decode_first_message(struct bytes payload, struct receiving *receivi
 {
     struct fields fields = fields_of(payload);
     struct members members;
-    uint8_t is_repair = read_u8(&fields);
-    receiving->is_repair = is_repair == 1;
+    receiving->round = read_u64(&fields);
     receiving->meta.applied_index = read_u64(&fields);
     receiving->meta.applied_term = read_u64(&fields);
     receiving->meta.stamp_us = read_u64(&fields);
     struct bytes lineage = read_sized(&fields);
     buf_append(&receiving->journal_position, read_sized(&fields));
-    if (fields.is_short || is_repair > 1 || receiving->meta.applied_index == 0 ||
+    if (fields.is_short || receiving->meta.applied_index == 0 ||
         receiving->meta.applied_index > INDEX_MAX || receiving->meta.applied_term == 0 ||
         !lineage_is_valid(lineage) || !members_decode(fields.rest, &members) ||
         !members_have_voter(&members)) /* the Raft core asserts this, so it is checked here (L11) */
@@ -57,10 +56,12 @@ static bool decode_first_message(struct bytes payload, struct receiving *receivi
     return true;
 }
 
-/* A leader that only helps a follower to catch up may itself have the history of a minority. */
+/* Until a quorum confirms it, the leader may have the history of a minority (core/DIVERGENCE.md).
+ */
 static bool may_replace_rows(const struct shard *shard, const struct receiving *receiving)
 {
-    return receiving->is_repair || !shard_diverges_from_snapshot(shard, &receiving->meta) ||
+    return shard_has_followed_since(shard, receiving->term, receiving->round) ||
+           !shard_diverges_from_snapshot(shard, &receiving->meta) ||
            NODE_MUTANT(copies_take_any_snapshot_as_repair);
 }
 
@@ -74,6 +75,7 @@ void receiving_handle_open(struct snapshots *snapshots, const struct peers_input
     struct receiving next = {.state = RECEIVING_OPENING,
                              .node = input->node,
                              .stream = input->stream.stream,
+                             .term = shard_term(shard),
                              .begun_us = snapshots->now_us,
                              .moved_us = snapshots->now_us};
     if (!decode_first_message(input->stream.payload, &next) || receiving->state != RECEIVING_NONE ||

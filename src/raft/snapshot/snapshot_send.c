@@ -64,6 +64,29 @@ static void abort_sending(struct snapshots *snapshots, struct sending *sending, 
     end_sending(snapshots, sending);
 }
 
+/* Opens the stream. Its first message has the log position and the members, so that the receiver
+ * can refuse the snapshot before any row is sent. */
+static enum peers_err open_stream(struct snapshots *snapshots, struct sending *sending)
+{
+    const struct store_meta *meta = &sending->rows.meta;
+    struct buf payload = {0};
+    ASSERT(meta->applied_index > 0 && meta->applied_term > 0 && meta->members.size > 0);
+    put_u64(&payload, shard_confirmed_read_round(shard_at(snapshots, sending->shard)));
+    put_u64(&payload, meta->applied_index);
+    put_u64(&payload, meta->applied_term);
+    put_u64(&payload, meta->stamp_us);
+    put_sized(&payload, meta->lineage);
+    struct buf journal = {0};
+    shard_append_journal_position(shard_at(snapshots, sending->shard), &journal);
+    put_sized(&payload, buf_bytes(&journal));
+    buf_free(&journal);
+    buf_append(&payload, meta->members);
+    enum peers_err err = peers_stream_open(snapshots->options.peers, sending->node, sending->shard,
+                                           buf_bytes(&payload), &sending->stream);
+    buf_free(&payload);
+    return err;
+}
+
 /* Writes the replication progress of the receiver to `out`. Returns false if the receiver is no
  * longer a member of the shard. */
 static bool find_receiver_progress(const struct snapshots *snapshots, const struct sending *sending,
@@ -78,30 +101,6 @@ static bool find_receiver_progress(const struct snapshots *snapshots, const stru
         return true;
     }
     return false;
-}
-
-/* Opens the stream. Its first message has the log position and the members, so that the receiver
- * can refuse the snapshot before any row is sent. */
-static enum peers_err open_stream(struct snapshots *snapshots, struct sending *sending)
-{
-    const struct store_meta *meta = &sending->rows.meta;
-    struct raft_peer_status member;
-    struct buf payload = {0};
-    ASSERT(meta->applied_index > 0 && meta->applied_term > 0 && meta->members.size > 0);
-    put_u8(&payload, find_receiver_progress(snapshots, sending, &member) && member.may_be_repaired);
-    put_u64(&payload, meta->applied_index);
-    put_u64(&payload, meta->applied_term);
-    put_u64(&payload, meta->stamp_us);
-    put_sized(&payload, meta->lineage);
-    struct buf journal = {0};
-    shard_append_journal_position(shard_at(snapshots, sending->shard), &journal);
-    put_sized(&payload, buf_bytes(&journal));
-    buf_free(&journal);
-    buf_append(&payload, meta->members);
-    enum peers_err err = peers_stream_open(snapshots->options.peers, sending->node, sending->shard,
-                                           buf_bytes(&payload), &sending->stream);
-    buf_free(&payload);
-    return err;
 }
 
 /* Returns the lowest log index that a snapshot for this member may have. A member that lost only

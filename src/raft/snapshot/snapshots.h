@@ -10,7 +10,9 @@
  * A snapshot is sent as one stream on the bulk channel (raft/peers/peers.h). The first message of
  * the stream is
  *
- *   is_repair:u8 index:le64 term:le64 stamp_us:le64 size:le32 lineage size:le32 journal members
+ *   round:le64 index:le64 term:le64 stamp_us:le64 size:le32 lineage size:le32 journal members
+ *
+ * `round` is the newest heartbeat round of the leader that a quorum has confirmed.
  *
  * The chunks that follow are the rows in key order (base/codec/rows.h). A chunk may end inside a
  * row. If the receiver fails, it stops the stream, even after the last chunk. A lost snapshot costs

@@ -928,6 +928,21 @@ static void after_a_gap_in_its_lease_a_leader_needs_verified_followers(void **st
     assert_true(raft_net_find(net, RAFT_INSTALL, 1, 2) >= 0);
 }
 
+static void a_round_from_before_the_restart_of_a_follower_permits_no_repair(void **state)
+{
+    struct raft_net *net = form_led(state, 3, 3);
+    uint64_t earlier = send_heartbeat(net);
+    assert_true(raft_has_followed_since(raft_net_raft(net, 1), term(net, 0), earlier));
+    raft_net_crash(net, 1, 0);
+    raft_net_start(net, 1);
+    const struct raft *follower = raft_net_raft(net, 1);
+    assert_false(raft_has_followed_since(follower, term(net, 0), earlier));
+    raft_net_run(net, 3 * net->options.config.heartbeat_us, 0);
+    assert_false(raft_has_followed_since(follower, term(net, 0), earlier));
+    assert_true(raft_has_followed_since(follower, term(net, 0), earlier + 1));
+    assert_false(raft_has_followed_since(follower, term(net, 0) - 1, earlier + 1));
+}
+
 static void an_idle_leader_verifies_the_followers_that_have_timed_out(void **state)
 {
     struct raft_net *net = form_led(state, 3, 3);
@@ -948,6 +963,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(an_idle_leader_verifies_the_followers_that_have_timed_out),
+        TEST(a_round_from_before_the_restart_of_a_follower_permits_no_repair),
         TEST(after_a_gap_in_its_lease_a_leader_needs_verified_followers),
         TEST(a_follower_compares_each_position_with_its_committed_entries),
         TEST(the_snapshot_for_a_diverged_follower_waits_until_the_padding_is_applied),

@@ -332,7 +332,7 @@ static void too_much_log_after_a_snapshot_aborts_it(void **state)
 
 /* ---- offers of snapshots that must be refused (L11) ---- */
 
-enum offer_kind { ORDINARY, DAMAGED, FOREIGN, FOREIGN_REPAIR };
+enum offer_kind { ORDINARY, FOREIGN, FOREIGN_UNCONFIRMED };
 
 /* Returns whether the offer is accepted. It has the lineage of the sender, unless it is foreign. */
 static bool offer(struct world *world, struct side *from, struct side *to, enum offer_kind kind,
@@ -340,11 +340,12 @@ static bool offer(struct world *world, struct side *from, struct side *to, enum 
 {
     struct buf payload = {0};
     uint64_t stream;
-    put_u8(&payload, kind == DAMAGED ? 2 : kind == FOREIGN_REPAIR);
+    put_u64(&payload,
+            kind == FOREIGN_UNCONFIRMED ? 0 : shard_confirmed_read_round(from->trio->shard));
     put_u64(&payload, index);
     put_u64(&payload, term);
     put_u64(&payload, shard_stamp_at_us(from->trio->shard, shard_last_index(from->trio->shard)));
-    put_sized(&payload, kind < FOREIGN ? shard_lineage(from->trio->shard) : BYTES_LITERAL(""));
+    put_sized(&payload, kind == ORDINARY ? shard_lineage(from->trio->shard) : BYTES_LITERAL(""));
     put_sized(&payload, BYTES_LITERAL("")); /* the position of the journal */
     buf_append(&payload, members);
     assert_int_equal(
@@ -367,7 +368,6 @@ static void an_offer_that_is_damaged_useless_or_not_from_the_leader_is_refused(v
     struct members members = *shard_members(leader->shard);
     struct buf good = members_bytes(&members);
     uint64_t last = shard_last_index(leader->shard), term = shard_status(leader->shard).term;
-    assert_false(offer(world, from, to, DAMAGED, last + 9, term, buf_bytes(&good)));
     assert_false(offer(world, from, to, ORDINARY, 0, term, buf_bytes(&good)));
     assert_false(offer(world, from, to, ORDINARY, UINT64_MAX, term, buf_bytes(&good)));
     assert_false(offer(world, from, to, ORDINARY, last + 9, 0, buf_bytes(&good)));
@@ -404,11 +404,11 @@ static bool accepts_foreign_history(enum offer_kind kind)
     return is_accepted;
 }
 
-static void only_a_repair_replaces_writes_that_the_follower_has_applied(void **state)
+static void only_a_confirmed_leader_replaces_writes_that_the_follower_has_applied(void **state)
 {
     (void)state;
-    assert_false(accepts_foreign_history(FOREIGN));
-    assert_true(accepts_foreign_history(FOREIGN_REPAIR));
+    assert_false(accepts_foreign_history(FOREIGN_UNCONFIRMED));
+    assert_true(accepts_foreign_history(FOREIGN));
 }
 
 /* ---- log retention ---- */
@@ -452,7 +452,7 @@ int main(void)
         cmocka_unit_test(a_stream_without_progress_is_aborted),
         cmocka_unit_test(too_much_log_after_a_snapshot_aborts_it),
         cmocka_unit_test(an_offer_that_is_damaged_useless_or_not_from_the_leader_is_refused),
-        cmocka_unit_test(only_a_repair_replaces_writes_that_the_follower_has_applied),
+        cmocka_unit_test(only_a_confirmed_leader_replaces_writes_that_the_follower_has_applied),
         cmocka_unit_test(the_log_waits_for_a_member_that_pauses_up_to_a_limit_and_for_some_seconds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
