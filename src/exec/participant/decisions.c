@@ -164,8 +164,7 @@ bool decisions_is_leader_current(struct decisions *decisions, struct txn_id id, 
 {
     const struct shard *replica = decisions->exec->shards[shard].shard;
     uint64_t now_us = decisions->exec->now.boot_us;
-    return (shard_lead_term(replica) != 0 &&
-            now_us - shard_leadership_confirmed_us(replica, now_us) < SHARD_ELECTION_MIN_US) ||
+    return now_us - shard_leadership_confirmed_us(replica, now_us) < SHARD_ELECTION_MIN_US ||
            is_confirmed_since_doubt(decisions, id, shard);
 }
 

@@ -32,8 +32,7 @@ struct lineage_run dependencies_last_step(const struct dependencies *dependencie
 void dependencies_propose(struct dependencies *dependencies, struct exec_shard *es,
                           struct bytes list, bool is_step);
 
-/* Adds the R row of a presumed abort to the open entry, and deletes the oldest if there are many.
- */
+/* Adds the R row of a presumed abort to the open entry, and deletes another if there are many. */
 void dependencies_propose_abort(struct dependencies *dependencies, struct exec_shard *es,
                                 struct txn_id id);
 

@@ -153,5 +153,7 @@ bool shard_has_lease(const struct shard *shard, uint64_t boot_us)
 
 uint64_t shard_leadership_confirmed_us(const struct shard *shard, uint64_t boot_us)
 {
+    if (raft_role(shard->raft) != RAFT_LEADER)
+        return 0;
     return raft_leadership_confirmed_us(shard->raft, boot_us);
 }

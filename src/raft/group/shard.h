@@ -245,6 +245,7 @@ MUST_USE struct raft_read shard_confirm_read(struct shard *shard, uint64_t boot_
                                              bool may_use_lease);
 uint64_t shard_confirmed_read_round(const struct shard *shard);
 bool shard_has_lease(const struct shard *shard, uint64_t boot_us);
+/* Returns when the newest confirmed round was sent; 0: unknown, or this node does not lead. */
 uint64_t shard_leadership_confirmed_us(const struct shard *shard, uint64_t boot_us);
 
 /* ---- proposing ---- */

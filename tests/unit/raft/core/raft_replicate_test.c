@@ -933,8 +933,7 @@ static void a_round_from_before_the_restart_of_a_follower_permits_no_repair(void
     struct raft_net *net = form_led(state, 3, 3);
     uint64_t earlier = send_heartbeat(net);
     assert_true(raft_has_followed_since(raft_net_raft(net, 1), term(net, 0), earlier));
-    raft_net_crash(net, 1, 0);
-    raft_net_start(net, 1);
+    restart(net, 1);
     const struct raft *follower = raft_net_raft(net, 1);
     assert_false(raft_has_followed_since(follower, term(net, 0), earlier));
     raft_net_run(net, 3 * net->options.config.heartbeat_us, 0);
