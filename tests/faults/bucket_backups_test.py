@@ -131,7 +131,9 @@ def test_a_chain_is_continued_restored_and_dropped(bucket, node):
     assert len(bucket.names()) == 1000, "a late delete could hit a later file with such a name"
     for _ in range(2):
         bucket.back_up(node, "--full", "--keep", "1ms")
-    same(bucket.names(), ["MANIFEST", "chain-00000002/00000001", "chain-00000003/00000001"])
+    # Until the node has swept the rows of the large value, a base has more than one file.
+    same({name.split("/")[0] for name in bucket.names()},
+         {"MANIFEST", "chain-00000002", "chain-00000003"})
 
 
 def test_the_unit_of_the_timer_works_with_the_file_of_the_guide(bucket, node):
