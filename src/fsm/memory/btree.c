@@ -19,7 +19,7 @@ enum {
     FREED_AT_ONCE = 256,
     /* The head and the slots usually have this size. */
     LEAF_SLOTS_SIZE = 3 * BTREE_CACHE_LINE_SIZE,
-    INNER_SLOTS_SIZE = 10 * BTREE_CACHE_LINE_SIZE,
+    INNER_SLOTS_SIZE = 12 * BTREE_CACHE_LINE_SIZE,
 };
 
 struct external {
@@ -51,22 +51,27 @@ struct btree {
     struct btree_node *root;
     uint64_t version;
     struct btree_snapshot *newest;
-    bool are_routes_valid; /* No node was split or joined since the last btree_prefetch of a batch.
-                            */
+    uint64_t changes;  /* Each change may move a leaf. */
+    uint64_t reshapes; /* Each split or join changes the positions of children. */
 };
 
 /* ---- cells ---- */
 
+static const uint8_t *address_of_child(const struct btree_node *node, size_t at)
+{
+    return btree_node_cell_end(node, at) - sizeof(struct btree_node *);
+}
+
 static struct btree_node *child_at(const struct btree_node *node, size_t at)
 {
     struct btree_node *child;
-    memcpy(&child, btree_node_cell(node, at).value.data, sizeof(struct btree_node *));
+    memcpy(&child, address_of_child(node, at), sizeof(struct btree_node *));
     return child;
 }
 
 static void set_child(struct btree_node *node, size_t at, struct btree_node *child)
 {
-    ptrdiff_t offset = btree_node_cell(node, at).value.data - (uint8_t *)node;
+    ptrdiff_t offset = address_of_child(node, at) - (uint8_t *)node;
     memcpy((uint8_t *)node + offset, &child, sizeof(struct btree_node *));
 }
 
@@ -130,45 +135,76 @@ void btree_free(struct btree *tree)
     mem_free(tree);
 }
 
-static void prefetch(const struct btree_node *node, size_t size)
+static inline void prefetch(const struct btree_node *node, size_t size)
 {
+#pragma GCC unroll 32
     for (size_t offset = 0; offset < size; offset += BTREE_CACHE_LINE_SIZE)
         __builtin_prefetch((const uint8_t *)node + offset);
 }
 
-bool btree_find(const struct btree *tree, struct bytes key, const struct btree_route *guess,
+static bool find_in_leaf(const struct btree_node *leaf, struct bytes key, struct btree_value *value)
+{
+    bool is_equal;
+    size_t at = btree_node_search(leaf, key, &is_equal);
+    if (is_equal)
+        *value = value_of(btree_node_cell(leaf, at));
+    return is_equal;
+}
+
+bool btree_find(const struct btree *tree, struct bytes key, const struct btree_guess *guess,
                 struct btree_value *value)
 {
+    if (guess != NULL && guess->changes == tree->changes && find_in_leaf(guess->leaf, key, value))
+        return true;
     const struct btree_node *node = tree->root;
-    bool is_equal;
-    while (node->level > 0) {
-        size_t child = guess == NULL ? search_child(node, key) : guess->at[node->level];
-        node = child_at(node, child < node->count ? child : 0);
-    }
-    size_t at = btree_node_search(node, key, &is_equal);
-    if (is_equal)
-        *value = value_of(btree_node_cell(node, at));
-    return is_equal || (guess != NULL && btree_find(tree, key, NULL, value));
+    while (node->level > 0)
+        node = child_at(node, search_child(node, key));
+    return find_in_leaf(node, key, value);
 }
+
+/* The searches for a group of keys. */
+struct descent {
+    const struct btree_node *nodes[BTREE_GROUP_MAX];
+    uint16_t at[BTREE_GROUP_MAX][BTREE_HEIGHT_MAX]; /* the chosen child on each level */
+};
 
 /* The keys descend together, so that their cache misses overlap. The levels above the lowest two
  * are small enough to stay in the cache. */
-void btree_prefetch(const struct btree *tree, const struct bytes *keys, size_t count,
-                    struct btree_route *routes)
+static void descend(const struct btree *tree, const struct bytes *keys, size_t count,
+                    struct descent *descent)
 {
-    const struct btree_node *nodes[BTREE_GROUP_MAX];
+    const struct btree_node **nodes = descent->nodes;
     ASSERT(count <= BTREE_GROUP_MAX);
-    for (size_t i = 0; i < count; i++)
-        nodes[i] = tree->root;
-    for (int level = tree->root->level - 1; level >= 0; level--) {
-        for (size_t i = 0; i < count; i++) {
-            routes[i].at[level + 1] = (uint16_t)search_child(nodes[i], keys[i]);
-            nodes[i] = child_at(nodes[i], routes[i].at[level + 1]);
-            prefetch(nodes[i], level == 0 ? LEAF_SLOTS_SIZE : level == 1 ? INNER_SLOTS_SIZE : 0);
+    for (size_t i = 0; i < count; i++) {
+        const struct btree_node *node = tree->root;
+        for (int level = node->level; level > 1; level--) {
+            descent->at[i][level] = (uint16_t)search_child(node, keys[i]);
+            node = child_at(node, descent->at[i][level]);
         }
-        for (size_t i = 0; i < count && level <= 1; i++)
-            btree_node_prefetch_cells(nodes[i], keys[i]);
+        prefetch(node, INNER_SLOTS_SIZE);
+        nodes[i] = node;
     }
+    if (tree->root->level == 0)
+        return;
+    for (size_t i = 0; i < count; i++) {
+        descent->at[i][1] = (uint16_t)search_child(nodes[i], keys[i]);
+        __builtin_prefetch(address_of_child(nodes[i], descent->at[i][1]));
+    }
+    for (size_t i = 0; i < count; i++) {
+        nodes[i] = child_at(nodes[i], descent->at[i][1]);
+        prefetch(nodes[i], LEAF_SLOTS_SIZE);
+    }
+    for (size_t i = 0; i < count; i++)
+        btree_node_prefetch_cell(nodes[i], keys[i]);
+}
+
+void btree_prefetch(const struct btree *tree, const struct bytes *keys, size_t count,
+                    struct btree_guess *guesses)
+{
+    struct descent descent;
+    descend(tree, keys, count, &descent);
+    for (size_t i = 0; i < count; i++)
+        guesses[i] = (struct btree_guess){descent.nodes[i], tree->changes};
 }
 
 /* ---- snapshots ---- */
@@ -244,16 +280,18 @@ struct change_head {
 struct change {
     struct btree_cell cell;
     bool is_delete;
-    const struct btree_route *route;
 };
 
 static void add_change(struct btree_batch *batch, struct btree_cell cell, bool is_delete)
 {
     struct change_head head = {(uint32_t)cell.key.size, (uint16_t)cell.value.size, cell.is_external,
                                is_delete};
-    buf_append(&batch->changes, bytes_of(&head, sizeof(head)));
-    buf_append(&batch->changes, cell.key);
-    buf_append(&batch->changes, cell.value);
+    uint8_t *out = buf_extend(&batch->changes, sizeof(head) + cell.key.size + cell.value.size);
+    memcpy(out, &head, sizeof(head));
+    if (cell.key.size > 0)
+        memcpy(out + sizeof(head), cell.key.data, cell.key.size);
+    if (cell.value.size > 0)
+        memcpy(out + sizeof(head) + cell.key.size, cell.value.data, cell.value.size);
 }
 
 static bool take_change(struct btree_batch *batch, struct change *change)
@@ -328,7 +366,7 @@ static bool is_too_large(const struct btree_node *node)
 /* Between two leaves, the parent needs only the shortest key that separates them. */
 static struct btree_node *split_child(struct btree *tree, struct btree_node *node, size_t at)
 {
-    tree->are_routes_valid = false;
+    tree->reshapes++;
     struct btree_node *right, *left = btree_node_split(child_at(node, at), &right);
     struct buf below = {0}, separator = {0};
     btree_node_append_key(left, left->count - 1U, &below);
@@ -348,25 +386,18 @@ static struct btree_node *split_child(struct btree *tree, struct btree_node *nod
 static struct btree_node *join_with_next_child(struct btree *tree, struct btree_node *node,
                                                size_t at)
 {
-    tree->are_routes_valid = false;
+    tree->reshapes++;
     struct btree_node *left = make_writable(tree, child_at(node, at));
     set_child(node, at, btree_node_join(left, make_writable(tree, child_at(node, at + 1))));
     return btree_node_remove(node, at + 1);
 }
 
-static struct btree_node *change_subtree(struct btree *tree, struct btree_node *node,
-                                         const struct change *change)
+/* Splits the child or joins it with a neighbour, if its change has made this necessary. */
+static struct btree_node *balance_child(struct btree *tree, struct btree_node *node, size_t at,
+                                        bool has_shrunk)
 {
-    node = make_writable(tree, node);
-    if (node->level == 0)
-        return change_leaf(tree, node, change);
-    size_t at = tree->are_routes_valid ? change->route->at[node->level]
-                                       : search_child(node, change->cell.key);
-    struct btree_node *child = child_at(node, at);
-    size_t old_count = child->count;
-    child = change_subtree(tree, child, change);
-    set_child(node, at, child);
-    if (child->count < old_count && (child->count < 2 || btree_node_size(child) < NODE_SIZE_MIN)) {
+    const struct btree_node *child = child_at(node, at);
+    if (has_shrunk && (child->count < 2 || btree_node_size(child) < NODE_SIZE_MIN)) {
         at -= at > 0;
         node = join_with_next_child(tree, node, at);
         child = child_at(node, at);
@@ -374,9 +405,9 @@ static struct btree_node *change_subtree(struct btree *tree, struct btree_node *
     return is_too_large(child) ? split_child(tree, node, at) : node;
 }
 
-static void change_tree(struct btree *tree, const struct change *change)
+static void balance_root(struct btree *tree, struct btree_node *root)
 {
-    struct btree_node *root = tree->root = change_subtree(tree, tree->root, change);
+    tree->root = root;
     if (is_too_large(root)) {
         ASSERT(root->level + 1 < BTREE_HEIGHT_MAX);
         struct btree_node *parent = btree_node_new((uint8_t)(root->level + 1), tree->version);
@@ -387,6 +418,37 @@ static void change_tree(struct btree *tree, const struct change *change)
     }
 }
 
+/* `at` has the position of the child on each level. Unless it is_known, it is searched here. */
+static void change_tree(struct btree *tree, const struct change *change, uint16_t *at,
+                        bool is_known)
+{
+    struct btree_node *path[BTREE_HEIGHT_MAX];
+    struct btree_node *node = tree->root = make_writable(tree, tree->root);
+    int height = node->level;
+    for (int level = height; level > 0; level--) {
+        if (!is_known)
+            at[level] = (uint16_t)search_child(node, change->cell.key);
+        path[level] = node;
+        node = child_at(node, at[level]);
+        if (can_reach(tree->newest, node->birth)) {
+            node = make_writable(tree, node);
+            set_child(path[level], at[level], node);
+        }
+    }
+    size_t old_count = node->count;
+    node = change_leaf(tree, node, change);
+    for (int level = 1; level <= height; level++) {
+        uint64_t reshapes = tree->reshapes;
+        bool has_shrunk = node->count < old_count;
+        old_count = path[level]->count;
+        set_child(path[level], at[level], node);
+        node = balance_child(tree, path[level], at[level], has_shrunk);
+        if (tree->reshapes == reshapes)
+            return;
+    }
+    balance_root(tree, node);
+}
+
 bool btree_apply_some(struct btree *tree, struct btree_batch *batch)
 {
     struct change changes[BTREE_GROUP_MAX];
@@ -394,13 +456,12 @@ bool btree_apply_some(struct btree *tree, struct btree_batch *batch)
     size_t count = 0;
     for (; count < BTREE_GROUP_MAX && take_change(batch, &changes[count]); count++)
         keys[count] = changes[count].cell.key;
-    struct btree_route routes[BTREE_GROUP_MAX];
-    btree_prefetch(tree, keys, count, routes);
-    tree->are_routes_valid = true;
-    for (size_t i = 0; i < count; i++) {
-        changes[i].route = &routes[i];
-        change_tree(tree, &changes[i]);
-    }
+    struct descent descent;
+    descend(tree, keys, count, &descent);
+    uint64_t reshapes = tree->reshapes;
+    for (size_t i = 0; i < count; i++)
+        change_tree(tree, &changes[i], descent.at[i], tree->reshapes == reshapes);
+    tree->changes += count;
     return batch->applied_size < batch->changes.size;
 }
 

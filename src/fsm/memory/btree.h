@@ -1,6 +1,6 @@
 /* A copy-on-write B+tree: a map of byte strings, sorted by memcmp, with snapshots. Unlike
  * base/util/tree.h, it owns its keys and values, and packs them into its leaves. A row needs about
- * 11 bytes more than its key and value, minus the prefix that it shares with its neighbours.
+ * 7 bytes more than its key and value, minus the prefix that it shares with its neighbours.
  *
  * Any thread may read a snapshot through a cursor at any time. All other calls for one tree must
  * exclude each other. */
@@ -17,6 +17,7 @@ enum {
      * size, such as 4,096 bytes, does not need the next size class of the allocator. */
     BTREE_HEAD_SIZE = 32,
     BTREE_GROUP_MAX = 16,
+    BTREE_GUESSED_SIZE = 24,
     BTREE_HEIGHT_MAX = 48, /* Each inner node has at least two children. */
 };
 
@@ -32,18 +33,20 @@ struct btree_value {
 struct btree *btree_new(void);
 void btree_free(struct btree *tree); /* O(rows). REQUIRES: all snapshots are released. */
 
-/* The child that a search has chosen on each level. It saves the next search for the same key. */
-struct btree_route {
-    uint16_t at[BTREE_HEIGHT_MAX];
+/* The leaf in which a key is expected. It saves the search until the tree changes. */
+struct btree_guess {
+    const struct btree_node *leaf;
+    uint64_t changes;
 };
 
-/* The value is valid until the tree changes. `guess` may be NULL, or any route. */
+/* The value is valid until the tree changes. `guess` may be NULL, or any earlier result of
+ * btree_prefetch for this tree. */
 MUST_USE bool btree_find(const struct btree *tree, struct bytes key,
-                         const struct btree_route *guess, struct btree_value *value);
-/* Lets the processor fetch the rows of up to BTREE_GROUP_MAX keys, or of their beginnings, and sets
- * their routes. */
+                         const struct btree_guess *guess, struct btree_value *value);
+/* Lets the processor fetch the rows of up to BTREE_GROUP_MAX keys, and sets their guesses. The
+ * first BTREE_GUESSED_SIZE bytes of a key suffice, filled with zeros if it is shorter. */
 void btree_prefetch(const struct btree *tree, const struct bytes *keys, size_t count,
-                    struct btree_route *routes);
+                    struct btree_guess *guesses);
 
 /* Changes that are collected without a tree. All zero is valid. */
 struct btree_batch {

@@ -40,14 +40,28 @@ static struct bytes common_prefix(struct bytes a, struct bytes b)
     return bytes_of(a.data, size);
 }
 
-static uint32_t hint_of(struct bytes suffix)
+/* Returns eight bytes of the key as a big-endian number. Zeros follow the end of the key. */
+static inline uint64_t word_at(struct bytes key, size_t at)
 {
-    if (suffix.size >= sizeof(uint32_t))
-        return get_be32(suffix.data);
-    uint32_t hint = 0;
-    for (size_t i = 0; i < suffix.size; i++)
-        hint |= (uint32_t)suffix.data[i] << (24 - 8 * i);
-    return hint;
+    if (__builtin_expect(at + sizeof(uint64_t) <= key.size, 1))
+        return get_be64(key.data + at);
+    uint64_t word = 0;
+    for (size_t i = at; i < key.size; i++)
+        word |= (uint64_t)key.data[i] << (56 - 8 * (i - at));
+    return word;
+}
+
+/* Returns 0 if the key begins with the prefix of the node, and otherwise their order. */
+static inline int compare_with_prefix(const struct btree_node *node, struct bytes key)
+{
+    for (size_t at = 0; at < node->prefix_size; at += sizeof(uint64_t)) {
+        size_t left = node->prefix_size - at;
+        uint64_t ignored = left < sizeof(uint64_t) ? UINT64_MAX >> 8 * left : 0;
+        uint64_t word = word_at(key, at) & ~ignored, own = get_be64(node->prefix + at);
+        if (word != own)
+            return word < own ? -1 : 1;
+    }
+    return key.size < node->prefix_size ? -1 : 0;
 }
 
 /* ---- allocating ---- */
@@ -98,64 +112,87 @@ struct btree_node *btree_node_copy(const struct btree_node *node, uint64_t birth
 /* ---- reading ---- */
 
 /* The loop has no branch that depends on the hints, because the processor could not predict it. */
-static size_t count_lower_hints(const struct btree_node *node, uint32_t hint)
+static inline size_t count_lower_hints(const struct btree_node *node, uint64_t hint)
 {
-    size_t low = 0, count = node->count;
-    for (; count > 1; count -= count / 2)
-        low += (size_t)(node->slots[low + count / 2 - 1].hint < hint) * (count / 2);
-    return low + (count == 1 && node->slots[low].hint < hint);
+    if (node->count == 0)
+        return 0;
+    size_t low = 0;
+    for (size_t count = node->count; count > 1; count -= count / 2) {
+        size_t middle = low + count / 2;
+        low = node->slots[middle].hint < hint ? middle : low;
+    }
+    return low + (node->slots[low].hint < hint);
+}
+
+/* REQUIRES: the cell has the hint of the suffix. So a short suffix is a prefix of the other one. */
+static int compare_with_same_hint(const struct btree_node *node, size_t at, struct bytes suffix)
+{
+    size_t size = btree_node_suffix_size(node, at);
+    if (size <= BTREE_HINT_SIZE || suffix.size <= BTREE_HINT_SIZE)
+        return (size > suffix.size) - (size < suffix.size);
+    return bytes_compare(btree_node_cell(node, at).key, skip(suffix, BTREE_HINT_SIZE));
+}
+
+/* Continues a search at the first cell with the hint of the suffix, which is usually the last. */
+static __attribute__((noinline)) size_t search_same_hints(const struct btree_node *node, size_t low,
+                                                          struct bytes suffix, bool *is_equal)
+{
+    uint64_t hint = node->slots[low].hint;
+    for (size_t high = node->count, at = low; low < high; at = low + (high - low) / 2) {
+        int order = node->slots[at].hint > hint ? 1 : compare_with_same_hint(node, at, suffix);
+        *is_equal = order == 0;
+        if (order == 0)
+            return at;
+        if (order < 0)
+            low = at + 1;
+        else
+            high = at;
+    }
+    return low;
 }
 
 size_t btree_node_search(const struct btree_node *node, struct bytes key, bool *is_equal)
 {
     *is_equal = false;
-    for (size_t i = 0; i < node->prefix_size; i++) {
-        if (i == key.size || key.data[i] != node->prefix[i])
-            return i == key.size || key.data[i] < node->prefix[i] ? 0 : node->count;
-    }
-    struct bytes suffix = skip(key, node->prefix_size);
-    uint32_t hint = hint_of(suffix);
-    size_t low = count_lower_hints(node, hint), high = low;
-    while (high < node->count && node->slots[high].hint == hint)
-        high++;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        int order = bytes_compare(btree_node_cell(node, middle).key, suffix);
-        *is_equal = order == 0;
-        if (order == 0)
-            return middle;
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    int order = compare_with_prefix(node, key);
+    if (order != 0)
+        return order < 0 ? 0 : node->count;
+    uint64_t hint = word_at(key, node->prefix_size);
+    size_t at = count_lower_hints(node, hint);
+    if (at == node->count || node->slots[at].hint != hint)
+        return at;
+    return search_same_hints(node, at, skip(key, node->prefix_size), is_equal);
 }
 
-void btree_node_prefetch_cells(const struct btree_node *node, struct bytes key)
+void btree_node_prefetch_cell(const struct btree_node *node, struct bytes key)
 {
-    if (key.size < node->prefix_size || node->count == 0)
+    size_t at = count_lower_hints(node, word_at(key, node->prefix_size));
+    if (at == node->count)
         return;
-    size_t at = count_lower_hints(node, hint_of(skip(key, node->prefix_size)));
-    at -= at == node->count || (node->level > 0 && at > 0);
-    const uint8_t *end = (const uint8_t *)node + node->capacity;
-    for (size_t offset = cells_size(node, at) + 1; offset < node->slots[at].end;
-         offset += BTREE_CACHE_LINE_SIZE)
-        __builtin_prefetch(end - offset);
-    __builtin_prefetch(end - node->slots[at].end);
+    const uint8_t *end = btree_node_cell_end(node, at);
+    for (const uint8_t *cell = (const uint8_t *)node + node->capacity - node->slots[at].end;
+         cell < end; cell += BTREE_CACHE_LINE_SIZE)
+        __builtin_prefetch(cell);
+    __builtin_prefetch(end - 1);
 }
 
 void btree_node_append_key(const struct btree_node *node, size_t at, struct buf *out)
 {
-    buf_append(out, prefix_of(node));
-    buf_append(out, btree_node_cell(node, at).key);
+    size_t size = node->prefix_size + btree_node_suffix_size(node, at);
+    uint8_t *key = buf_reserve(out, size + BTREE_PREFIX_MAX + BTREE_HINT_SIZE);
+    struct bytes rest = btree_node_cell(node, at).key;
+    memcpy(key, node->prefix, BTREE_PREFIX_MAX);
+    put_be64(key + node->prefix_size, node->slots[at].hint);
+    memcpy(key + node->prefix_size + BTREE_HINT_SIZE, rest.data, rest.size);
+    out->size += size;
 }
 
 /* ---- changing cells ---- */
 
 static size_t size_in_node(const struct btree_node *node, struct btree_cell cell)
 {
-    return BTREE_CELL_HEAD_SIZE + cell.key.size - node->prefix_size + cell.value.size;
+    return BTREE_CELL_HEAD_SIZE + btree_rest_size(cell.key.size - node->prefix_size) +
+           cell.value.size;
 }
 
 /* Moves the later cells. REQUIRES: the node has the room. */
@@ -170,20 +207,25 @@ static void set_cell_size(struct btree_node *node, size_t at, size_t size)
         node->slots[i].end = (uint32_t)(node->slots[i].end - old_end + end);
 }
 
+static void write_value(struct btree_node *node, size_t at, struct bytes value)
+{
+    if (value.size > 0)
+        memcpy(end_of(node) - cells_size(node, at) - value.size, value.data, value.size);
+}
+
 static void write_cell(struct btree_node *node, size_t at, struct btree_cell cell)
 {
-    struct bytes suffix = skip(cell.key, node->prefix_size);
-    size_t head = suffix.size << 1 | cell.is_external;
+    size_t suffix_size = cell.key.size - node->prefix_size;
+    size_t head = suffix_size << 1 | cell.is_external, rest_size = btree_rest_size(suffix_size);
     ASSERT(head >> 8 * BTREE_CELL_HEAD_SIZE == 0);
     set_cell_size(node, at, size_in_node(node, cell));
-    node->slots[at].hint = hint_of(suffix);
+    node->slots[at].hint = word_at(cell.key, node->prefix_size);
     uint8_t *out = end_of(node) - node->slots[at].end;
     for (int i = 0; i < BTREE_CELL_HEAD_SIZE; i++)
         *out++ = (uint8_t)(head >> 8 * i);
-    if (suffix.size > 0)
-        memcpy(out, suffix.data, suffix.size);
-    if (cell.value.size > 0)
-        memcpy(out + suffix.size, cell.value.data, cell.value.size);
+    if (rest_size > 0)
+        memcpy(out, cell.key.data + cell.key.size - rest_size, rest_size);
+    write_value(node, at, cell.value);
 }
 
 /* REQUIRES: the key begins with the prefix of the node. */
@@ -202,9 +244,8 @@ static struct btree_node *append_cells(struct btree_node *node, const struct btr
                                        size_t from, size_t to)
 {
     struct buf key = {0};
-    size_t size = cells_size(source, to) - cells_size(source, from) +
-                  (to - from) * (sizeof(struct btree_slot) + source->prefix_size);
-    node = reserve(node, size - (to - from) * node->prefix_size);
+    node = reserve(node, cells_size(source, to) - cells_size(source, from) +
+                             (to - from) * sizeof(struct btree_slot));
     for (size_t at = from; at < to; at++) {
         struct btree_cell cell = btree_node_cell(source, at);
         buf_clear(&key);
@@ -229,10 +270,10 @@ static struct btree_node *copy_cells(const struct btree_node *source, size_t fro
 /* Shortens the prefix of the node until `key` begins with it. */
 static struct btree_node *admit_key(struct btree_node *node, struct bytes key)
 {
-    struct bytes prefix = common_prefix(prefix_of(node), key);
-    if (prefix.size == node->prefix_size)
+    if (compare_with_prefix(node, key) == 0)
         return node;
-    struct btree_node *wider = copy_cells(node, 0, node->count, prefix);
+    struct btree_node *wider =
+        copy_cells(node, 0, node->count, common_prefix(prefix_of(node), key));
     mem_free(node);
     return wider;
 }
@@ -244,11 +285,15 @@ struct btree_node *btree_node_insert(struct btree_node *node, size_t at, struct 
 
 struct btree_node *btree_node_replace(struct btree_node *node, size_t at, struct btree_cell cell)
 {
-    size_t size = size_in_node(node, cell), old_size = node->slots[at].end - cells_size(node, at);
-    if (size > old_size)
-        node = reserve(node, size - old_size);
+    struct btree_cell old = btree_node_cell(node, at);
+    if (cell.value.size == old.value.size && cell.is_external == old.is_external) {
+        write_value(node, at, cell.value);
+        return node;
+    }
+    if (cell.value.size > old.value.size)
+        node = reserve(node, cell.value.size - old.value.size);
     write_cell(node, at, cell);
-    return size < old_size ? shrink(node) : node;
+    return shrink(node);
 }
 
 struct btree_node *btree_node_remove(struct btree_node *node, size_t at)

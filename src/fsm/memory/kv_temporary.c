@@ -21,12 +21,12 @@ struct database {
     pthread_mutex_t lock; /* protects the tree */
     _Atomic int waiter_count;
     /* The last K rows that the loop has announced by `prefetch`. It alone uses these fields. */
-    uint8_t announced[ANNOUNCED_MAX][ROW_KEY_K_SIZE];
+    uint8_t announced[ANNOUNCED_MAX][BTREE_GUESSED_SIZE];
     size_t announced_count;
     size_t found_at;    /* position of the row that was looked up last */
     bool has_looked_up; /* The next announcement begins a new list. */
-    struct btree_route routes[BTREE_GROUP_MAX];
-    size_t routes_from, routes_to; /* the announced rows that have these routes */
+    struct btree_guess guesses[BTREE_GROUP_MAX];
+    size_t guesses_from, guesses_to; /* the announced rows that have these guesses */
 };
 
 struct temporary_env {
@@ -246,10 +246,15 @@ static void prefetch(struct kv *kv, struct bytes key)
 {
     struct database *database = database_of(kv);
     if (database->has_looked_up || database->announced_count == ANNOUNCED_MAX)
-        database->announced_count = database->found_at = database->routes_to = 0;
+        database->announced_count = database->found_at = database->guesses_to = 0;
     database->has_looked_up = false;
-    if (key.size >= ROW_KEY_K_SIZE)
-        memcpy(database->announced[database->announced_count++], key.data, ROW_KEY_K_SIZE);
+    uint8_t *announced = database->announced[database->announced_count++];
+    if (key.size >= BTREE_GUESSED_SIZE) {
+        memcpy(announced, key.data, BTREE_GUESSED_SIZE);
+        return;
+    }
+    memset(announced, 0, BTREE_GUESSED_SIZE);
+    memcpy(announced, key.data, key.size);
 }
 
 static void fetch_announced_rows(struct database *database, size_t from)
@@ -257,24 +262,24 @@ static void fetch_announced_rows(struct database *database, size_t from)
     struct bytes keys[BTREE_GROUP_MAX] = {0};
     size_t count = 0;
     for (; from + count < database->announced_count && count < BTREE_GROUP_MAX; count++)
-        keys[count] = bytes_of(database->announced[from + count], ROW_KEY_K_SIZE);
-    btree_prefetch(database->tree, keys, count, database->routes);
-    database->routes_from = from;
-    database->routes_to = from + count;
+        keys[count] = bytes_of(database->announced[from + count], BTREE_GUESSED_SIZE);
+    btree_prefetch(database->tree, keys, count, database->guesses);
+    database->guesses_from = from;
+    database->guesses_to = from + count;
 }
 
 /* Most keys are looked up in the order of their announcements. */
-static const struct btree_route *guess_route(struct database *database, struct bytes key)
+static const struct btree_guess *guess_leaf(struct database *database, struct bytes key)
 {
     database->has_looked_up = true;
     for (size_t at = database->found_at;
          at < database->announced_count && key.size >= ROW_KEY_K_SIZE; at++) {
         if (memcmp(database->announced[at], key.data, ROW_KEY_K_SIZE) != 0)
             continue;
-        if (at >= database->routes_to)
+        if (at >= database->guesses_to)
             fetch_announced_rows(database, at);
         database->found_at = at;
-        return &database->routes[at - database->routes_from];
+        return &database->guesses[at - database->guesses_from];
     }
     return NULL;
 }
@@ -283,8 +288,7 @@ static bool lock_and_find(struct kv *kv, struct bytes key, struct btree_value *v
 {
     struct database *database = database_of(kv);
     struct btree *tree = lock_tree(kv);
-
-    return btree_find(tree, key, guess_route(database, key), value);
+    return btree_find(tree, key, guess_leaf(database, key), value);
 }
 
 static enum kv_now get_now(struct kv *kv, struct bytes key, struct buf *out)

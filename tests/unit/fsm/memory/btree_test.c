@@ -88,17 +88,20 @@ static void change_keys(struct btree *tree, struct model *model, struct prng *pr
             btree_batch_put(&batch, make_key(&key, number),
                             make_value(&value, model->versions[number]));
     }
+    struct btree_guess outdated;
+    struct bytes first = make_key(&key, (uint32_t)round % 50);
+    btree_prefetch(tree, &first, 1, &outdated);
     while (btree_apply_some(tree, &batch))
         continue;
     btree_batch_put(&batch, make_key(&key, 0), make_value(&value, 7)); /* is never applied */
     btree_batch_fini(&batch);
     for (uint32_t number = (uint32_t)round % 50; number < KEYS; number += 50) {
         struct btree_value found;
-        struct btree_route route = {{0, UINT16_MAX, 1, 1, 1, 1}};
-        struct bytes routed = make_key(&key, number % 3 == 0 ? number : number / 2);
+        struct btree_guess guess = outdated;
+        struct bytes guessed = make_key(&key, number % 3 == 0 ? number : number / 2);
         if (number % 3 != 2)
-            btree_prefetch(tree, &routed, 1, &route);
-        assert_int_equal(btree_find(tree, make_key(&key, number), &route, &found),
+            btree_prefetch(tree, &guessed, 1, &guess);
+        assert_int_equal(btree_find(tree, make_key(&key, number), &guess, &found),
                          model->versions[number] != 0);
         if (model->versions[number] != 0)
             check_value(found, model->versions[number]);
