@@ -4,6 +4,8 @@
  * itself is not stored. */
 #include "data/keyspace/filter.h"
 
+#include <string.h>
+
 #include "base/util/assert.h"
 #include "base/util/mem.h"
 #include "base/util/prng.h"
@@ -95,15 +97,26 @@ void filter_free(struct filter *filter)
     mem_free(filter);
 }
 
+/* All four slots are compared at once: the subtraction borrows from a slot only if it is 0. */
+static bool bucket_has(const struct level *level, uint64_t bucket, uint16_t fingerprint)
+{
+    const uint64_t ones = 0x0001000100010001;
+    uint64_t slots;
+    _Static_assert(sizeof(slots) == BUCKET_SLOTS * sizeof(uint16_t), "a bucket is one word");
+    memcpy(&slots, level->slots + bucket * BUCKET_SLOTS, sizeof(slots));
+    slots ^= fingerprint * ones;
+    return ((slots - ones) & ~slots & ones << 15) != 0;
+}
+
 static uint16_t *find_in_bucket(const struct level *level, uint64_t bucket, uint16_t fingerprint)
 {
     ASSERT(bucket <= level->mask);
-    uint16_t *slots = level->slots + bucket * BUCKET_SLOTS;
-    for (int i = 0; i < BUCKET_SLOTS; i++) {
-        if (slots[i] == fingerprint)
-            return &slots[i];
-    }
-    return NULL;
+    if (!bucket_has(level, bucket, fingerprint))
+        return NULL;
+    uint16_t *slot = level->slots + bucket * BUCKET_SLOTS;
+    while (*slot != fingerprint)
+        slot++;
+    return slot;
 }
 
 /* Returns the slot with the fingerprint in one of the two candidate buckets, or NULL. */
@@ -122,8 +135,10 @@ bool filter_may_have(const struct filter *filter, uint64_t hash48)
     ASSERT(filter->level_count > 0);
     uint16_t fingerprint = fingerprint_of(hash48);
     for (int i = filter->level_count - 1; i >= 0; i--) {
-        if (filter->levels[i].count > 0 &&
-            find_in_level(&filter->levels[i], hash48, fingerprint) != NULL)
+        const struct level *level = &filter->levels[i];
+        uint64_t bucket = first_bucket(level, hash48);
+        if (bucket_has(level, bucket, fingerprint) ||
+            bucket_has(level, other_bucket(level, bucket, fingerprint), fingerprint))
             return true;
     }
     return false;
