@@ -66,23 +66,22 @@ static uint64_t backlog_max_of(const struct limits *limits)
     return max(max(flushes, flush + flush / 2), least < BACKLOG_MIN ? least : BACKLOG_MIN);
 }
 
-/* A flush into memory has no fixed cost. Once the loop looks up many rows, small flushes of its own
- * are cheaper than a lock that it shares with another thread. */
+/* A flush into memory has no fixed cost, so it takes the rows while they are in the processor's
+ * cache. Once the loop looks up many rows, flushes of its own are cheaper than a lock that it
+ * shares with another thread. */
 struct fsm_flush_policy limits_for_flush(const struct limits *limits, uint64_t data_size)
 {
-    bool is_in_memory = limits->config->memory_only;
-    if (is_in_memory && data_size > limits->memory_max / 4)
+    if (limits->config->memory_only && data_size > limits->memory_max / 4)
         return (struct fsm_flush_policy){
-            .bytes_max = 64 << 10, .inline_bytes_max = 8 << 20, .age_ms = 100};
-    uint64_t growth_max =
-        flush_limit_of_shard(limits, max(data_size / GROWTH_SHARE, GROWTH_MIN), FLUSH_BYTES_MIN);
+            .bytes_max = 16 << 10, .inline_bytes_max = 8 << 20, .age_ms = 100};
+    if (limits->config->memory_only)
+        return (struct fsm_flush_policy){.bytes_max = 512 << 10, .rows_max = 2048, .age_ms = 100};
     return (struct fsm_flush_policy){
-        .bytes_max = is_in_memory && growth_max < limits->shard_flush_bytes
-                         ? growth_max
-                         : limits->shard_flush_bytes,
+        .bytes_max = limits->shard_flush_bytes,
         .rows_max = limits->shard_flush_rows,
-        .growth_max = growth_max,
-        .age_ms = is_in_memory ? 500 : (uint64_t)limits->config->flush_age_ms,
+        .growth_max = flush_limit_of_shard(limits, max(data_size / GROWTH_SHARE, GROWTH_MIN),
+                                           FLUSH_BYTES_MIN),
+        .age_ms = (uint64_t)limits->config->flush_age_ms,
     };
 }
 

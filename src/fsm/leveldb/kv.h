@@ -14,6 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/codec/rows.h"
 #include "base/util/buf.h"
 
 enum kv_err {
@@ -107,6 +108,9 @@ struct kv_ops {
     /* Copies the key and the value. */
     void (*batch_put)(struct kv_batch *batch, struct bytes key, struct bytes value);
     void (*batch_delete)(struct kv_batch *batch, struct bytes key);
+    /* Adds a put or a delete whose bytes stay valid until the batch is freed. NULL if this saves no
+     * copy. A database with this function gains nothing from sorted batches. */
+    void (*batch_borrow)(struct kv_batch *batch, const struct row *row);
     /* Writes and syncs a batch. On KV_OK the complete batch is durable. After an error, opening the
      * database again finds either the complete batch or nothing of it. There is no write without a
      * sync (L2). Afterwards the batch can only be freed. */

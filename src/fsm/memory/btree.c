@@ -17,6 +17,8 @@ enum {
     NODE_SIZE_MAX = 2048, /* An insert moves half of a leaf. Only long keys make a node larger. */
     NODE_SIZE_MIN = NODE_SIZE_MAX / 4,
     FREED_AT_ONCE = 256,
+    /* A larger value is copied when it enters a batch, so that nobody waits for the tree. */
+    COPIED_LATE_MAX = 16 << 10,
     /* The head and the slots usually have this size. */
     LEAF_SLOTS_SIZE = 3 * BTREE_CACHE_LINE_SIZE,
     INNER_SLOTS_SIZE = 12 * BTREE_CACHE_LINE_SIZE,
@@ -270,92 +272,109 @@ bool btree_collect_some(struct btree *tree)
 
 /* ---- batches ---- */
 
-/* In a batch, the key and the value of the cell follow this struct. */
-struct change_head {
-    uint32_t key_size;
-    uint16_t value_size;
-    bool is_external, is_delete;
-};
-
+/* A batch is an array of these. */
 struct change {
-    struct btree_cell cell;
+    struct bytes key, value;
     bool is_delete;
+    /* The copy of the value from BTREE_HEAD_SIZE on, if the batch has made one for the tree. */
+    struct external *rest;
+    void *copies; /* the allocation of `key` and `value`; NULL: they are borrowed */
 };
 
-static void add_change(struct btree_batch *batch, struct btree_cell cell, bool is_delete)
+static struct external *external_new(struct bytes value)
 {
-    struct change_head head = {(uint32_t)cell.key.size, (uint16_t)cell.value.size, cell.is_external,
-                               is_delete};
-    uint8_t *out = buf_extend(&batch->changes, sizeof(head) + cell.key.size + cell.value.size);
-    memcpy(out, &head, sizeof(head));
-    if (cell.key.size > 0)
-        memcpy(out + sizeof(head), cell.key.data, cell.key.size);
-    if (cell.value.size > 0)
-        memcpy(out + sizeof(head) + cell.key.size, cell.value.data, cell.value.size);
+    struct external *rest = mem_alloc(sizeof(*rest) + value.size - BTREE_HEAD_SIZE);
+    memcpy(rest->bytes, value.data + BTREE_HEAD_SIZE, value.size - BTREE_HEAD_SIZE);
+    return rest;
 }
 
-static bool take_change(struct btree_batch *batch, struct change *change)
+static const uint8_t *copy_to(uint8_t *out, struct bytes bytes)
 {
-    struct change_head head;
-    if (batch->applied_size == batch->changes.size)
-        return false;
-    const uint8_t *at = batch->changes.data + batch->applied_size;
-    memcpy(&head, at, sizeof(head));
-    at += sizeof(head);
-    change->cell =
-        (struct btree_cell){bytes_of(at, head.key_size),
-                            bytes_of(at + head.key_size, head.value_size), head.is_external};
-    change->is_delete = head.is_delete;
-    batch->applied_size += sizeof(head) + head.key_size + head.value_size;
-    return true;
+    return bytes.size == 0 ? out : memcpy(out, bytes.data, bytes.size);
 }
 
-void btree_batch_put(struct btree_batch *batch, struct bytes key, struct bytes value)
+static void add_change(struct btree_batch *batch, struct change change, bool is_borrowed)
 {
-    if (value.size <= BTREE_INLINE_MAX) {
-        add_change(batch, (struct btree_cell){key, value, false}, false);
-        return;
+    if (change.value.size > (is_borrowed ? COPIED_LATE_MAX : BTREE_INLINE_MAX))
+        change.rest = external_new(change.value);
+    if (!is_borrowed) {
+        size_t kept = change.rest != NULL ? BTREE_HEAD_SIZE : change.value.size;
+        uint8_t *copies = change.copies = mem_alloc(change.key.size + kept + 1);
+        change.key.data = copy_to(copies, change.key);
+        change.value.data = copy_to(copies + change.key.size, bytes_of(change.value.data, kept));
     }
-    struct external_reference reference = {.rest_size = value.size - BTREE_HEAD_SIZE};
-    reference.rest = mem_alloc(sizeof(struct external) + reference.rest_size);
-    memcpy(reference.head, value.data, BTREE_HEAD_SIZE);
-    memcpy(reference.rest->bytes, value.data + BTREE_HEAD_SIZE, reference.rest_size);
-    add_change(batch, (struct btree_cell){key, bytes_of(&reference, sizeof(reference)), true},
-               false);
+    memcpy(buf_extend(&batch->changes, sizeof(change)), &change, sizeof(change));
 }
 
-void btree_batch_delete(struct btree_batch *batch, struct bytes key)
+void btree_batch_put(struct btree_batch *batch, struct bytes key, struct bytes value,
+                     bool is_borrowed)
 {
-    add_change(batch, (struct btree_cell){.key = key}, true);
+    add_change(batch, (struct change){.key = key, .value = value}, is_borrowed);
+}
+
+void btree_batch_delete(struct btree_batch *batch, struct bytes key, bool is_borrowed)
+{
+    add_change(batch, (struct change){.key = key, .is_delete = true}, is_borrowed);
+}
+
+static size_t count_changes(const struct btree_batch *batch)
+{
+    return batch->changes.size / sizeof(struct change);
 }
 
 void btree_batch_fini(struct btree_batch *batch)
 {
-    for (struct change change; take_change(batch, &change);) {
-        if (change.cell.is_external)
-            mem_free(reference_of(change.cell).rest);
+    const struct change *changes = (const void *)batch->changes.data;
+    for (size_t i = batch->applied_count; i < count_changes(batch); i++) {
+        mem_free(changes[i].rest);
+        mem_free(changes[i].copies);
     }
     buf_free(&batch->changes);
-    batch->applied_size = 0;
+    batch->applied_count = 0;
 }
 
 /* ---- changing. Each function returns the new address of its node. ---- */
+
+/* Returns the allocation for a large value. That of the old value, which may be NULL, is used again
+ * if it fits, and is retired otherwise. */
+static struct external *place_rest(struct btree *tree, const struct external_reference *old,
+                                   const struct change *change)
+{
+    bool is_large = change->value.size > BTREE_INLINE_MAX;
+    if (old != NULL && is_large && change->rest == NULL &&
+        old->rest_size == change->value.size - BTREE_HEAD_SIZE &&
+        !can_reach(tree->newest, old->rest->birth)) {
+        memcpy(old->rest->bytes, change->value.data + BTREE_HEAD_SIZE, old->rest_size);
+        return old->rest;
+    }
+    if (old != NULL)
+        retire(tree->newest, (struct dead){old->rest, tree->newest == NULL ? 0 : old->rest->birth});
+    if (!is_large)
+        return NULL;
+    struct external *rest = change->rest != NULL ? change->rest : external_new(change->value);
+    rest->birth = tree->version;
+    return rest;
+}
 
 static struct btree_node *change_leaf(struct btree *tree, struct btree_node *leaf,
                                       const struct change *change)
 {
     bool exists;
-    size_t at = btree_node_search(leaf, change->cell.key, &exists);
-    if (exists && btree_node_cell(leaf, at).is_external) {
-        struct external *old = reference_of(btree_node_cell(leaf, at)).rest;
-        retire(tree->newest, (struct dead){old, tree->newest == NULL ? 0 : old->birth});
-    }
+    size_t at = btree_node_search(leaf, change->key, &exists);
+    struct external_reference reference;
+    bool was_large = exists && btree_node_cell(leaf, at).is_external;
+    if (was_large)
+        reference = reference_of(btree_node_cell(leaf, at));
+    reference.rest = place_rest(tree, was_large ? &reference : NULL, change);
     if (change->is_delete)
         return exists ? btree_node_remove(leaf, at) : leaf;
-    if (change->cell.is_external)
-        reference_of(change->cell).rest->birth = tree->version;
-    return exists ? btree_node_replace(leaf, at, change->cell)
-                  : btree_node_insert(leaf, at, change->cell);
+    struct btree_cell cell = {change->key, change->value, reference.rest != NULL};
+    if (cell.is_external) {
+        memcpy(reference.head, change->value.data, BTREE_HEAD_SIZE);
+        reference.rest_size = change->value.size - BTREE_HEAD_SIZE;
+        cell.value = bytes_of(&reference, sizeof(reference));
+    }
+    return exists ? btree_node_replace(leaf, at, cell) : btree_node_insert(leaf, at, cell);
 }
 
 static bool is_too_large(const struct btree_node *node)
@@ -427,7 +446,7 @@ static void change_tree(struct btree *tree, const struct change *change, uint16_
     int height = node->level;
     for (int level = height; level > 0; level--) {
         if (!is_known)
-            at[level] = (uint16_t)search_child(node, change->cell.key);
+            at[level] = (uint16_t)search_child(node, change->key);
         path[level] = node;
         node = child_at(node, at[level]);
         if (can_reach(tree->newest, node->birth)) {
@@ -451,18 +470,25 @@ static void change_tree(struct btree *tree, const struct change *change, uint16_
 
 bool btree_apply_some(struct btree *tree, struct btree_batch *batch)
 {
-    struct change changes[BTREE_GROUP_MAX];
+    size_t left = count_changes(batch) - batch->applied_count;
+    size_t count = left < BTREE_GROUP_MAX ? left : BTREE_GROUP_MAX;
+    if (count == 0)
+        return false;
+    const struct change *changes = (const void *)batch->changes.data;
+    changes += batch->applied_count;
     struct bytes keys[BTREE_GROUP_MAX] = {0};
-    size_t count = 0;
-    for (; count < BTREE_GROUP_MAX && take_change(batch, &changes[count]); count++)
-        keys[count] = changes[count].cell.key;
+    for (size_t i = 0; i < count; i++)
+        keys[i] = changes[i].key;
     struct descent descent;
     descend(tree, keys, count, &descent);
     uint64_t reshapes = tree->reshapes;
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         change_tree(tree, &changes[i], descent.at[i], tree->reshapes == reshapes);
-    tree->changes += count;
-    return batch->applied_size < batch->changes.size;
+        mem_free(changes[i].copies);
+    }
+    tree->changes++;
+    batch->applied_count += count;
+    return count < left;
 }
 
 /* ---- cursors ---- */

@@ -51,11 +51,13 @@ void btree_prefetch(const struct btree *tree, const struct bytes *keys, size_t c
 /* Changes that are collected without a tree. All zero is valid. */
 struct btree_batch {
     struct buf changes;
-    size_t applied_size;
+    size_t applied_count;
 };
-/* Both functions copy their arguments. A key has less than 8 MiB, and a value less than 4 GiB. */
-void btree_batch_put(struct btree_batch *batch, struct bytes key, struct bytes value);
-void btree_batch_delete(struct btree_batch *batch, struct bytes key);
+/* Both functions copy their arguments, unless these are borrowed until btree_batch_fini. A key has
+ * less than 8 MiB, and a value less than 4 GiB. */
+void btree_batch_put(struct btree_batch *batch, struct bytes key, struct bytes value,
+                     bool is_borrowed);
+void btree_batch_delete(struct btree_batch *batch, struct bytes key, bool is_borrowed);
 void btree_batch_fini(struct btree_batch *batch);
 /* Applies the next few changes in their order. Returns false if none is left. */
 bool btree_apply_some(struct btree *tree, struct btree_batch *batch);

@@ -95,12 +95,20 @@ static void free_batch(struct kv_batch *batch)
 
 static void put_row(struct kv_batch *batch, struct bytes key, struct bytes value)
 {
-    btree_batch_put((void *)batch, key, value);
+    btree_batch_put((void *)batch, key, value, false);
 }
 
 static void delete_row(struct kv_batch *batch, struct bytes key)
 {
-    btree_batch_delete((void *)batch, key);
+    btree_batch_delete((void *)batch, key, false);
+}
+
+static void borrow_row(struct kv_batch *batch, const struct row *row)
+{
+    if (row->op == ROW_DELETE)
+        btree_batch_delete((void *)batch, row->key, true);
+    else
+        btree_batch_put((void *)batch, row->key, row->value, true);
 }
 
 static enum kv_err write_batch(struct kv *kv, struct kv_batch *batch, struct buf *error)
@@ -339,6 +347,7 @@ static const struct kv_ops temporary_ops = {
     .batch_free = free_batch,
     .batch_put = put_row,
     .batch_delete = delete_row,
+    .batch_borrow = borrow_row,
     .write = write_batch,
     .snapshot_new = new_snapshot,
     .snapshot_free = free_snapshot,

@@ -12,25 +12,46 @@
 
 enum { POINTER_SIZE = 44 }; /* what LevelDB has instead of a large value */
 
-static void add_encoded_rows(const struct kv_ops *ops, struct kv_batch *batch, struct bytes rest)
+/* The frozen rows outlive the batch. */
+static void add_row(const struct kv_ops *ops, struct kv_batch *batch, const struct row *row)
+{
+    if (ops->batch_borrow != NULL)
+        ops->batch_borrow(batch, row);
+    else if (row->op == ROW_DELETE)
+        ops->batch_delete(batch, row->key);
+    else
+        ops->batch_put(batch, row->key, row->value);
+}
+
+/* Returns the number of added rows. */
+static size_t add_encoded_rows(const struct kv_ops *ops, struct kv_batch *batch, struct bytes rest,
+                               bool is_from_log)
 {
     struct row row;
     enum rows_err err;
+    size_t count = 0;
     while ((err = rows_next(&rest, &row)) == ROWS_OK) {
-        if (row.op == ROW_DELETE)
-            ops->batch_delete(batch, row.key);
-        else
-            ops->batch_put(batch, row.key, row.value);
+        if (is_from_log && !row_buffer_takes_row(&row))
+            continue;
+        count++;
+        add_row(ops, batch, &row);
     }
     ASSERT(err == ROWS_END);
+    return count;
 }
 
-static void add_row(const struct kv_ops *ops, struct kv_batch *batch, const struct tree_item *item)
+static size_t add_rows_of_entries(const struct kv_ops *ops, struct kv_batch *batch,
+                                  const struct row_buffer *buffer)
 {
-    if (item->flag)
-        ops->batch_delete(batch, item->key);
-    else
-        ops->batch_put(batch, item->key, item->value);
+    size_t count = 0;
+    for (size_t i = 0; i < buffer->entry_count; i++)
+        count += add_encoded_rows(ops, batch, entry_rows(buffer->entries[i]), true);
+    return count;
+}
+
+static void add_item(const struct kv_ops *ops, struct kv_batch *batch, const struct tree_item *item)
+{
+    add_row(ops, batch, &(struct row){item->flag ? ROW_DELETE : ROW_PUT, item->key, item->value});
 }
 
 /* True for a large element, such as a chunk of a long string. Its value is stored in a blob
@@ -57,23 +78,22 @@ static size_t size_in_blob_file(const struct tree_item *item)
 static size_t add_rows(const struct kv_ops *ops, struct kv_batch *batch,
                        struct store_frozen *frozen)
 {
-    const struct tree *rows = frozen->buffer->rows;
+    const struct tree *rows = frozen->rows;
     struct tree_item item;
     size_t count = 0, large_count = 0;
     struct tree_cursor cursor = tree_last(rows);
-    frozen->values_size = 0;
     for (; tree_previous(&cursor, &item); count++) {
         frozen->values_size += size_in_blob_file(&item);
         if (is_large_element(&item))
             large_count++;
         else
-            add_row(ops, batch, &item);
+            add_item(ops, batch, &item);
     }
     cursor = tree_first(rows);
     while (large_count > 0 && tree_next(&cursor, &item)) {
         if (!is_large_element(&item))
             continue;
-        add_row(ops, batch, &item);
+        add_item(ops, batch, &item);
         large_count--;
     }
     return count;
@@ -90,9 +110,11 @@ static void run_flush_job(struct job *job)
     struct kv_batch *batch = ops->batch_new(flush->kv);
     /* The edits of the sweep come first: if an entry of the same flush writes one of the deleted
      * rows again, the row of the entry must remain. */
-    add_encoded_rows(ops, batch, buf_bytes(&frozen->edits));
-    add_encoded_rows(ops, batch, buf_bytes(&frozen->receipt_rows));
-    flush->row_count = add_rows(ops, batch, frozen);
+    (void)add_encoded_rows(ops, batch, buf_bytes(&frozen->edits), false);
+    (void)add_encoded_rows(ops, batch, buf_bytes(&frozen->receipt_rows), false);
+    frozen->values_size = 0;
+    flush->row_count = frozen->rows != NULL ? add_rows(ops, batch, frozen)
+                                            : add_rows_of_entries(ops, batch, frozen->buffer);
     meta_put_identity(flush->kv, batch, flush->identity);
     meta_put_position(flush->kv, batch, &frozen->meta);
     enum kv_err err = DURABLE_STEP(flush_written, ops->write(flush->kv, batch, &flush->error));
@@ -141,6 +163,7 @@ static void freeze_active_buffer(struct store *store)
     struct store_frozen *frozen = &store->frozen;
     ASSERT(frozen->buffer == NULL && frozen->edit_count == 0 && frozen->edits.size == 0);
     frozen->buffer = store->active;
+    frozen->rows = row_buffer_is_indexed(frozen->buffer) ? frozen->buffer->rows : NULL;
     store->active = row_buffer_new();
     store->active->new_expiry_ms = frozen->buffer->new_expiry_ms;
     meta_copy(&frozen->meta, &store->applied);

@@ -83,7 +83,7 @@ struct job *store_prepare_large_entry(struct store *store, struct entry *entry)
     *preparation = (struct store_preparation){
         .job = {.run = run_prepare_job},
         .entry = entry_retain(entry),
-        .base = store->active->rows,
+        .base = row_buffer_index(store->active),
         .rows = tree_new(),
         .is_running = true,
     };
@@ -113,8 +113,9 @@ struct row_counts store_add_rows(struct store *store, struct entry *entry)
 {
     struct store_preparation *preparation = &store->preparation;
     ASSERT(!preparation->is_running);
+    bool is_in_memory = store->kv != NULL && store->kv->ops->batch_borrow != NULL;
     if (preparation->entry == NULL)
-        return row_buffer_add(store->active, entry);
+        return row_buffer_add(store->active, entry, is_in_memory ? store->small_rows_max : 0);
     ASSERT(preparation->entry == entry && preparation->base == store->active->rows);
     row_buffer_replace_rows(store->active, preparation->rows, entry, &preparation->counts);
     preparation->rows = NULL;

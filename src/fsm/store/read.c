@@ -53,7 +53,7 @@ static void add_row(struct layer *layer, struct buffered_row row)
 static void add_buffered_rows_of_range(struct layer *layer, const struct store_read *read)
 {
     ASSERT(layer->buffer != NULL && layer->count == 0);
-    const struct tree *rows = layer->buffer->rows;
+    const struct tree *rows = row_buffer_index(layer->buffer);
     struct tree_cursor cursor =
         read->from.size == 0 ? tree_first(rows) : tree_seek(rows, read->from);
     struct tree_item item;

@@ -52,13 +52,26 @@ static bool is_naming_row(const struct row *row)
            row->key.size >= ROW_KEY_K_SIZE && row_ksid_is_naming(get_be32(row->key.data + 1));
 }
 
-/* Returns whether the row belongs into the buffer. */
+/* These rows are for the receipts, and for the readers of the log. */
+static bool is_only_logged(const struct row *row)
+{
+    uint8_t kind = row->key.data[0];
+    return kind == ROW_KIND_REQUEST || kind == ROW_KIND_CHANGES || kind == ROW_KIND_FINISH ||
+           is_naming_row(row);
+}
+
+bool row_buffer_takes_row(const struct row *row)
+{
+    return !is_only_logged(row) &&
+           (row->key.data[0] == ROW_KIND_KEY || !meta_is_reserved_key(row->key));
+}
+
+/* Returns the same as row_buffer_takes_row. */
 static bool count_row(struct row_counts *counts, const struct row *row)
 {
     uint8_t kind = row->key.data[0];
-    if (kind == ROW_KIND_REQUEST || kind == ROW_KIND_CHANGES || kind == ROW_KIND_FINISH ||
-        is_naming_row(row))
-        return false; /* These rows are for the receipts, and for the readers of the log. */
+    if (is_only_logged(row))
+        return false;
     counts->rows++;
     if (row->op == ROW_DELETE && (kind == ROW_KIND_KEY || kind == ROW_KIND_ELEMENT))
         counts->deletes_data = true;
@@ -80,14 +93,14 @@ static bool count_row(struct row_counts *counts, const struct row *row)
 void row_buffer_collect_rows(struct tree *tree, const struct entry *entry,
                              struct row_counts *counts)
 {
-    ASSERT(tree != NULL && counts->rows == 0);
+    ASSERT(counts->rows == 0);
     struct bytes rest = entry_rows(entry);
     struct tree_item items[ROWS_AT_ONCE];
     size_t count = 0;
     struct row row;
     enum rows_err err;
     while ((err = rows_next(&rest, &row)) == ROWS_OK) {
-        if (!count_row(counts, &row))
+        if (!count_row(counts, &row) || tree == NULL)
             continue;
         bool deleted = row.op == ROW_DELETE;
         items[count++] = (struct tree_item){.key = row.key, .value = row.value, .flag = deleted};
@@ -96,7 +109,8 @@ void row_buffer_collect_rows(struct tree *tree, const struct entry *entry,
             count = 0;
         }
     }
-    tree_put_all(tree, items, count);
+    if (count > 0)
+        tree_put_all(tree, items, count);
     ASSERT(err == ROWS_END); /* entries are verified when they are created or read */
 }
 
@@ -113,21 +127,35 @@ static void add_entry(struct row_buffer *buffer, struct entry *entry,
     retain_entry(buffer, entry);
 }
 
-struct row_counts row_buffer_add(struct row_buffer *buffer, struct entry *entry)
+const struct tree *row_buffer_index(struct row_buffer *buffer)
+{
+    while (!row_buffer_is_indexed(buffer))
+        row_buffer_collect_rows(buffer->rows, buffer->entries[buffer->indexed_count++],
+                                &(struct row_counts){0});
+    return buffer->rows;
+}
+
+struct row_counts row_buffer_add(struct row_buffer *buffer, struct entry *entry,
+                                 size_t unindexed_max)
 {
     struct row_counts counts = {0};
-    row_buffer_collect_rows(buffer->rows, entry, &counts);
+    bool is_indexed_now = buffer->row_count >= unindexed_max && row_buffer_is_indexed(buffer);
+    row_buffer_collect_rows(is_indexed_now ? buffer->rows : NULL, entry, &counts);
     add_entry(buffer, entry, &counts);
+    buffer->indexed_count += is_indexed_now;
+    if (buffer->row_count > unindexed_max)
+        (void)row_buffer_index(buffer);
     return counts;
 }
 
 void row_buffer_replace_rows(struct row_buffer *buffer, struct tree *rows, struct entry *entry,
                              const struct row_counts *counts)
 {
-    ASSERT(buffer->refs > 0 && rows != buffer->rows);
+    ASSERT(buffer->refs > 0 && rows != buffer->rows && row_buffer_is_indexed(buffer));
     tree_free(buffer->rows);
     buffer->rows = rows;
     add_entry(buffer, entry, counts);
+    buffer->indexed_count = buffer->entry_count;
 }
 
 bool row_buffer_free_some(struct row_buffer *buffer, size_t entry_max)

@@ -2,19 +2,24 @@
  * whose keys and values point into the log entries, and it holds a reference to each of these
  * entries. A newer row replaces an older one of the same key.
  *
+ * The tree that orders the rows is the index. It may be built late, at the first lookup: a database
+ * in memory receives most rows before anybody has looked for them.
+ *
  * Only the event loop thread uses the reference count. Each read in progress holds a reference, so
  * the rows that it refers to outlive the flush. The event loop fills the buffer; once it is frozen,
- * any thread may read it. */
+ * any thread may read its entries, and the result of row_buffer_index. */
 #pragma once
 
 #include "base/codec/entry.h"
+#include "base/codec/rows.h"
 #include "base/util/list.h"
 #include "base/util/tree.h"
 
 struct row_buffer {
     struct list node; /* in the list of retired buffers */
     uint32_t refs;
-    struct tree *rows; /* the rows by key; the flag of an item marks a deleted row */
+    struct tree *rows;    /* see row_buffer_index */
+    size_t indexed_count; /* the first entries, whose rows are in this tree */
     struct entry **entries;
     size_t entry_count;
     size_t entry_capacity;
@@ -44,13 +49,27 @@ struct row_counts {
     uint64_t expiry_ms; /* the earliest time of a new T row; 0: there is none */
 };
 
-/* Adds the rows of an entry of kind ROWS and retains the entry. */
-struct row_counts row_buffer_add(struct row_buffer *buffer, struct entry *entry);
+/* Adds the rows of an entry of kind ROWS and retains the entry. If the buffer then has at most
+ * unindexed_max rows, they may be left to row_buffer_index. */
+struct row_counts row_buffer_add(struct row_buffer *buffer, struct entry *entry,
+                                 size_t unindexed_max);
+
+static inline bool row_buffer_is_indexed(const struct row_buffer *buffer)
+{
+    return buffer->indexed_count == buffer->entry_count;
+}
+
+/* Returns all rows by key; the flag of an item marks a deleted row. Only for the event loop. */
+const struct tree *row_buffer_index(struct row_buffer *buffer);
+
+/* Returns whether a row of an entry belongs to the store. Others are only for readers of the log,
+ * or have a key that only the store may write. */
+bool row_buffer_takes_row(const struct row *row);
 
 /* row_buffer_add consists of these two steps. Any thread may call the first one, which adds the
- * rows of the entry to a tree that no other thread uses. The second one, on the event loop,
- * replaces the tree of the buffer, and retains the entry. The new tree must also contain all rows
- * of the old one. */
+ * rows of the entry to a tree that no other thread uses; NULL: it only counts them. The second one,
+ * on the event loop, replaces the tree of the buffer, and retains the entry. The new tree must also
+ * contain all rows of the old one. */
 void row_buffer_collect_rows(struct tree *tree, const struct entry *entry,
                              struct row_counts *counts);
 void row_buffer_replace_rows(struct row_buffer *buffer, struct tree *rows, struct entry *entry,

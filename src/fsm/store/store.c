@@ -375,11 +375,12 @@ uint64_t store_take_new_expiry_ms(struct store *store)
     return expiry_ms;
 }
 
-static enum store_found find_in_buffer(const struct row_buffer *buffer, struct bytes key,
+static enum store_found find_in_buffer(struct row_buffer *buffer, struct bytes key,
                                        struct bytes *value)
 {
     struct tree_item item;
-    if (buffer == NULL || !tree_find(buffer->rows, key, &item))
+    if (buffer == NULL || buffer->row_count == 0 ||
+        !tree_find(row_buffer_index(buffer), key, &item))
         return STORE_UNKNOWN;
     *value = item.value;
     return item.flag ? STORE_DELETED : STORE_PUT;

@@ -48,6 +48,7 @@ enum store_hold {
  * attempts. */
 struct store_frozen {
     struct row_buffer *buffer; /* NULL: nothing is frozen */
+    const struct tree *rows;   /* its index; NULL: it had none when it was frozen */
     struct buf edits;          /* deletes and G rows of the sweep, which no log entry contains */
     size_t edit_count;
     bool edits_name_garbage;

@@ -19,7 +19,8 @@ struct store_view {
     /* The first entries of buffers[NEWEST], whose own array and tree still change on the loop. */
     struct entry **entries;
     size_t entry_count;
-    struct tree *newest; /* the rows of `entries`; NULL until the first seek */
+    struct tree *newest;       /* the rows of `entries`; NULL until the first seek */
+    const struct tree *frozen; /* the rows of buffers[FROZEN] */
     struct list cursors;
     struct buf error; /* with a 0 byte */
 };
@@ -58,7 +59,7 @@ static bool is_in_range(const struct view_cursor *own, struct bytes key)
 static const struct tree *get_layer(struct store_view *view, int layer)
 {
     if (layer == FROZEN)
-        return view->buffers[FROZEN] == NULL ? NULL : view->buffers[FROZEN]->rows;
+        return view->frozen;
     if (view->newest == NULL) {
         view->newest = tree_new();
         for (size_t i = 0; i < view->entry_count; i++)
@@ -276,6 +277,7 @@ struct store_view *store_view_new(struct store *store, uint64_t time_us)
     copy_entries(view, time_us);
     view->buffers[NEWEST] = view->entry_count > 0 ? store->active : NULL;
     view->buffers[FROZEN] = NODE_MUTANT(cuts_lack_frozen_rows) ? NULL : store->frozen.buffer;
+    view->frozen = view->buffers[FROZEN] == NULL ? NULL : row_buffer_index(view->buffers[FROZEN]);
     for (int i = 0; i < BUFFERED_LAYERS; i++) {
         if (view->buffers[i] != NULL)
             view->buffers[i]->refs++;

@@ -19,6 +19,7 @@
 #include "stopped_copy.h"
 #include "fsm/leveldb/kv_leveldb.h"
 #include "fsm/blob/kv_values.h"
+#include "fsm/memory/kv_temporary.h"
 #include "fsm/store/store.h"
 
 enum { KEYS = 60, ENTRIES_MAX = 2000, READS = 3, ROWS_PER_ENTRY_MAX = 6 };
@@ -39,10 +40,12 @@ struct pending_read {
     uint8_t key_space[4][2];
 };
 
+enum database { SIMULATED, LEVELDB, TEMPORARY };
+
 struct world {
     bool lacks_room; /* the value that the test passed to store_set_lacks_room */
     struct prng prng;
-    bool is_real;
+    enum database database;
     /* Number of the real directory; after each crash, the test continues with a copy. */
     int generation;
     char root[64];
@@ -100,6 +103,9 @@ static struct entry *draw_rows(struct world *world, struct fold *fold)
             fold->values[key] = value;
         }
     }
+    if (world->last % 4 == 0) /* Neither row belongs to the store, so no read may find it. */
+        rows_append(&payload, ROW_PUT, bytes_of(world->last % 8 == 0 ? "C" : "V", 1),
+                    BYTES_LITERAL("ignored"));
     return entry_new(ENTRY_ROWS, payload.data, payload.size);
 }
 
@@ -340,7 +346,8 @@ static void open_store(struct world *world)
     static const uint8_t first_members[8];
     struct store_options options = {.dir = world->dir,
                                     .disk = world->disk,
-                                    .env = world->values,
+                                    .env =
+                                        world->database == TEMPORARY ? world->env : world->values,
                                     .identity = 77,
                                     .shard = 3,
                                     .write_buffer_size = 64 * 1024,
@@ -352,6 +359,8 @@ static void open_store(struct world *world)
         fail_msg("%s: %.*s", store_err_text(err), (int)error.size, (char *)error.data);
     buf_free(&error);
     check_meta(world, store_applied(world->store));
+    /* With a database in memory, so many rows wait for their index. */
+    store_set_small_rows_max(world->store, 4 * ROWS_PER_ENTRY_MAX);
 }
 
 /* Reads all rows with one read and compares them with the state at the applied index. */
@@ -416,7 +425,7 @@ static void crash_memory(struct world *world)
 static void crash(struct world *world)
 {
     world->crashes++;
-    if (world->is_real)
+    if (world->database == LEVELDB)
         crash_real(world);
     else
         crash_memory(world);
@@ -463,16 +472,16 @@ static void step(struct world *world)
         check_buffered(world);
     else if (choice < 970)
         draw_room(world);
-    else if (choice < 995 && !world->is_real)
+    else if (choice < 995 && world->database == SIMULATED)
         draw_fault(world);
-    else if (choice >= 995)
+    else if (choice >= 995 && world->database != TEMPORARY)
         crash(world);
 }
 
 /* Without further errors, all rows must become durable. */
 static void settle(struct world *world)
 {
-    if (!world->is_real)
+    if (world->database == SIMULATED)
         kv_memory_fail(world->env, KV_MEMORY_FAULT_NONE, false);
     for (size_t i = 0; i < READS; i++) {
         if (world->reads[i].under_way)
@@ -493,11 +502,12 @@ static void settle(struct world *world)
     check_all(world);
 }
 
-static void run_seed(uint64_t seed, bool is_real, int steps)
+static void run_seed(uint64_t seed, enum database database, int steps)
 {
+    bool is_real = database == LEVELDB;
     struct world *world = mem_zero(sizeof(*world));
     world->prng = prng_init(seed);
-    world->is_real = is_real;
+    world->database = database;
     int size = snprintf(world->root, sizeof(world->root), "/tmp/quoin-store-XXXXXX");
     assert_in_range(size, 1, sizeof(world->root) - 1);
     if (is_real)
@@ -505,7 +515,9 @@ static void run_seed(uint64_t seed, bool is_real, int steps)
     size = snprintf(world->dir, sizeof(world->dir), "%s/0", world->root);
     assert_in_range(size, 1, sizeof(world->dir) - 1);
     world->disk = is_real ? disk_real() : sim_disk_new();
-    world->env = is_real ? kv_leveldb_new(world->disk, 1 << 20) : kv_memory_new_on(world->disk);
+    world->env = is_real                 ? kv_leveldb_new(world->disk, 1 << 20)
+                 : database == TEMPORARY ? kv_temporary_new()
+                                         : kv_memory_new_on(world->disk);
     const struct kv_values_options options = {
         .value_size_min = 30, .file_size = 2000, .block_size = 500};
     world->values = kv_values_new(world->disk, world->env, &options);
@@ -526,7 +538,7 @@ static void run_seed(uint64_t seed, bool is_real, int steps)
         kv_leveldb_free(world->env);
         run_shell("rm -r", world->root, "");
     } else {
-        kv_memory_free(world->env);
+        (database == TEMPORARY ? kv_temporary_free : kv_memory_free)(world->env);
         sim_disk_free(world->disk);
     }
     mem_free(world);
@@ -536,14 +548,21 @@ static void store_is_the_fold_of_its_entries_over_faults_and_crashes_of_the_twin
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 60; seed++)
-        run_seed(seed, false, 3000);
+        run_seed(seed, SIMULATED, 3000);
 }
 
 static void store_is_the_fold_of_its_entries_over_kills_with_leveldb(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 4; seed++)
-        run_seed(seed, true, 1500);
+        run_seed(seed, LEVELDB, 1500);
+}
+
+static void store_is_the_fold_of_its_entries_with_a_database_in_memory(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 30; seed++)
+        run_seed(seed, TEMPORARY, 3000);
 }
 
 int main(void)
@@ -551,6 +570,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(store_is_the_fold_of_its_entries_over_faults_and_crashes_of_the_twin),
         cmocka_unit_test(store_is_the_fold_of_its_entries_over_kills_with_leveldb),
+        cmocka_unit_test(store_is_the_fold_of_its_entries_with_a_database_in_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -906,7 +906,7 @@ static void rows_about_requests_are_not_written_to_the_store(void **state)
     struct entry *entry = entry_new(ENTRY_ROWS, payload.data, payload.size);
     struct row_buffer *buffer = row_buffer_new();
     entry->index = 1;
-    assert_int_equal(row_buffer_add(buffer, entry).ignored, 0);
+    assert_int_equal(row_buffer_add(buffer, entry, 0).ignored, 0);
     assert_int_equal(tree_count_max(buffer->rows), 0);
     buffer->refs = 0;
     assert_true(row_buffer_free_some(buffer, 1));
