@@ -167,9 +167,9 @@ static void report_entry(const struct exec_shard *es, uint64_t index, struct byt
 static void apply_own_entry(struct exec_shard *es, const struct entry *entry, struct bytes rows)
 {
     const struct exec *exec = es->exec;
-    cache_drop_applied_strings(es->cache,
-                               exec->limits.has_rows_in_memory && exec->loader->is_memory_full &&
-                                   entry->index % LOADER_KEPT_SHARE != 0 && !tasks_use_objects(es));
+    cache_drop_applied_strings(
+        es->cache, exec->limits.has_rows_in_memory && exec->loader->is_memory_full &&
+                       entry->index % loader_kept_share(exec) != 0 && !tasks_use_objects(es));
     cache_handle_own_applied_entry(es->cache, entry->index, rows);
     cache_drop_applied_strings(es->cache, false);
 }

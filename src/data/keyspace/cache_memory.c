@@ -45,33 +45,38 @@ uint64_t cache_token_memory(const struct object_cache *cache)
     return tokens->memory + tokens->table.memory;
 }
 
-/* Uses the bytes of a string and not its encoding, because the encoding may change when the string
- * is loaded again. */
+/* Returns the bytes of a string, whose encoding may change when it is loaded again, or the size
+ * that the K row of another value records. */
+static inline uint64_t size_of_value(const struct object *object)
+{
+    if (object->encoding == ENCODING_EMBEDDED)
+        return object_tail_size(object);
+    return object->encoding == ENCODING_VALUE ? object_value_size(object) : string_size(object);
+}
+
+static inline uint64_t size_without_value(const struct object *object)
+{
+    return HEAD_ROW_KEY_OVERHEAD + object_key_size(object) +
+           (object->has_expire ? sizeof(int64_t) : 0);
+}
+
 uint64_t cache_recorded_size(const struct object *object)
 {
-    if (!object_is_present(object))
-        return 0;
-    char scratch[STRING_INT_TEXT_MAX];
-    uint64_t size = HEAD_ROW_KEY_OVERHEAD + object_key_size(object) +
-                    (object->has_expire ? sizeof(int64_t) : 0);
-    if (object->encoding == ENCODING_VALUE)
-        return size + object_value_size(object);
-    if (object->encoding == ENCODING_RAW)
-        return size + ((const struct string_raw *)object_tail_pointer(object))->size;
-    return size + string_value(object, scratch).size;
+    return object_is_present(object) ? size_without_value(object) + size_of_value(object) : 0;
 }
 
 /* The leaves of the rows have some free space, and a long string has an allocation of its own. */
 uint64_t cache_counted_size(const struct object_cache *cache, const struct object *object)
 {
     enum { FREE_SHARE = 8, SEPARATE_MIN = 320 };
-    uint64_t size = cache_recorded_size(object);
-    if (!cache->has_rows_in_memory || size == 0)
+    if (!object_is_present(object))
+        return 0;
+    uint64_t bytes = size_of_value(object), size = size_without_value(object) + bytes;
+    if (!cache->has_rows_in_memory)
         return size;
     if (object->has_expire)
         size += CACHE_ROW_MEMORY + object_key_size(object); /* the T row */
-    size_t bytes = object->type == TYPE_STRING ? string_size(object) : 0;
-    if (bytes < SEPARATE_MIN)
+    if (object->type != TYPE_STRING || bytes < SEPARATE_MIN)
         return size + (size - HEAD_ROW_KEY_OVERHEAD) / FREE_SHARE;
     return size + 2 * CACHE_ROW_MEMORY +
            (bytes <= STRING_INLINE_MAX ? mem_size_class(bytes) - bytes : 0);

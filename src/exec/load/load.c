@@ -754,7 +754,7 @@ void loader_drop_key_read_now(struct exec_shard *es, const struct call *c)
     struct exec *exec = es->exec;
     ASSERT(exec->loader->has_read_now);
     if (exec->loader->is_memory_full && c->lookups.count == 1 && es->holder == NULL &&
-        prng_below(&exec->prng, LOADER_KEPT_SHARE) != 0)
+        prng_below(&exec->prng, loader_kept_share(exec)) != 0)
         exec->counters.paged_out += cache_drop_key(
             es->cache, c->shard.keyspace, c->lookups.found[0].order, c->lookups.found[0].key);
 }

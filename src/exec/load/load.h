@@ -177,8 +177,12 @@ void loader_abandon(struct exec_shard *es, const struct keyspace *keyspace);
  * does if this takes only microseconds (store_read_now), and to collect further buffered rows. */
 void loader_allow_reads_now(struct exec *exec);
 
-/* Of the objects that the loop can read again itself, one of this many stays in a full memory. */
-enum { LOADER_KEPT_SHARE = 8 };
+/* Of the objects that the loop can read again itself, one of this many stays in a full memory. To
+ * make room for it costs as much as one read by a system call, or as five rows in memory. */
+static inline uint32_t loader_kept_share(const struct exec *exec)
+{
+    return exec->limits.has_rows_in_memory ? 64 : 8;
+}
 
 /* To be called after a command with one key that the event loop has read itself
  * (loader.has_read_now). If the memory is full, usually drops the object of this key. It can be
