@@ -121,11 +121,40 @@ def test_nodes_that_have_met_a_cluster_found_another_one_after_a_common_restart(
         for number in (1, 2):
             cluster.make(number, [1, 2], join=seeds(cluster, 3)).start(wait=False)
             wait_for_line(cluster[number], "node 3, which belongs to a cluster")
-        assert "stop all of them" in cluster[1].log() and "founded" not in cluster[1].log()
+        assert "stop all waiting nodes" in cluster[1].log() and "founded" not in cluster[1].log()
         for number in (3, 1, 2):
             cluster.kill(number)
         cluster.start(1, 2)
         wait_for_voters(cluster, 1, 2)
+
+
+def empty_node(cluster, number, founders, **directives):
+    cluster.kill(number)
+    cluster.make(number, founders, join=seeds(cluster, 1, 2, 3, 4), **directives).start(wait=False)
+
+
+@pytest.mark.parametrize("last", ["emptied", "deleted"])
+def test_nodes_that_are_emptied_in_turn_found_a_cluster_only_after_the_last_one(last, tmp_path):
+    limit = tmp_path / "limit"
+    limit.write_text("4\n")
+    directives = {"node_max_file": limit} if last == "deleted" else {}
+    with Cluster(4) as cluster:
+        same(cluster.on_leader("SET", "k", "old"), b"OK")
+        for number in (1, 2, 3):
+            cluster.kill(number)
+        for number in (1, 2, 3):
+            empty_node(cluster, number, [1, 2, 3], **directives)
+            wait_for_line(cluster[number], "Node 4 at")
+        cluster.kill(4)
+        notes = cluster[1].log().count("A new one needs")
+        wait_for(lambda: cluster[1].log().count("A new one needs") > notes + 1, SECONDS)
+        assert all("no longer waits" not in cluster[number].log() for number in (1, 2, 3))
+        if last == "deleted":
+            limit.write_text("3\n")
+        else:
+            empty_node(cluster, 4, [1, 2, 3])
+        wait_for_voters(cluster, *range(1, 4 if last == "deleted" else 5))
+        same(cluster.on_leader("GET", "k"), None)
 
 
 def test_no_cluster_is_founded_until_each_node_that_may_have_data_has_answered(tmp_path):

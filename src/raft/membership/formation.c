@@ -12,6 +12,7 @@ typedef unsigned long long ull;
 enum {
     FORMATION_FORMAT = 3,
     LOG_PERIOD_US = 5000000,
+    CHECK_PERIOD_US = 250000,
 };
 
 /* ---- the request ---- */
@@ -250,16 +251,23 @@ static bool handle_inputs(struct formation_wait *wait, struct buf *error)
 
 /* ---- founding ---- */
 
+/* Returns node_max.with_data; 0: it is unknown. */
+static uint64_t read_last_node_with_data(const struct formation_options *options)
+{
+    const char *ignored;
+    if (options->node_max_file == NULL)
+        return 0;
+    return cluster_list_read_node_max(disk_read_only(), options->node_max_file, &ignored).with_data;
+}
+
 /* Returns true if a node that is not listed may have a cluster. *node is its number, or 0 if the
  * node-max-file has none. */
 static bool find_silent_node(const struct formation_wait *wait, uint64_t *node)
 {
     const struct formation_options *options = &wait->options;
-    const char *ignored;
     if (options->node_max_file == NULL)
         return false;
-    *node =
-        cluster_list_read_node_max(disk_read_only(), options->node_max_file, &ignored).with_data;
+    *node = read_last_node_with_data(options);
     if (*node == 0)
         return true;
     while (*node > 0 && (members_find(&wait->listed, *node) != NULL ||
@@ -384,7 +392,8 @@ static void log_listed_nodes(struct formation_wait *wait, uint64_t boot_us)
     log_write(
         options->log, LOG_LEVEL_NOTICE,
         "Waiting for a cluster. A new one needs all nodes of the directive cluster. If they have "
-        "met an older cluster whose data you have deleted, stop all of them, and start them again");
+        "met an older cluster, each of its members must answer without data. If one is gone for "
+        "good, stop all waiting nodes, and start them again");
     log_seeds(wait);
     if (wait->listed.at[0].node == options->identity->node_id)
         log_silent_node(wait);
@@ -405,11 +414,27 @@ static void log_listed_nodes(struct formation_wait *wait, uint64_t boot_us)
     }
 }
 
+/* The members of a cluster may be emptied one after the other. */
+static void forget_lost_cluster(struct formation_wait *wait, uint64_t boot_us)
+{
+    const struct formation_options *options = &wait->options;
+    if (options->identity->cluster_id != 0 || boot_us - wait->checked_us < CHECK_PERIOD_US)
+        return;
+    wait->checked_us = boot_us;
+    uint64_t lost = peers_forget_lost_cluster(options->peers, read_last_node_with_data(options));
+    if (lost != 0)
+        log_write(options->log, LOG_LEVEL_WARNING,
+                  "Formation: no member of cluster %016llx has its data any more, so this node no "
+                  "longer waits for that cluster",
+                  (ull)lost);
+}
+
 bool formation_continue_waiting(struct formation_wait *wait, uint64_t boot_us, struct buf *error)
 {
     ASSERT(wait->options.identity->cluster_id == 0);
     if (!handle_inputs(wait, error))
         return false;
+    forget_lost_cluster(wait, boot_us);
     log_listed_nodes(wait, boot_us);
     return true;
 }

@@ -70,7 +70,7 @@ struct formation_wait {
     struct formation_options options;
     struct members listed;                    /* the nodes in the directive `cluster` */
     struct formation_node nodes[MEMBERS_MAX]; /* in the same order as `listed` */
-    uint64_t logged_us;
+    uint64_t logged_us, checked_us;
 };
 
 /* Prepares `wait` for formation_continue_waiting. REQUIRES: identity->cluster_id is 0.

@@ -53,6 +53,8 @@ void claims_record(struct peers *peers, const struct hello *greeting, const stru
     if (peer == NULL || hello_check(greeting, &peers->self) != HELLO_WELCOME)
         return;
     struct peer_claims *claims = &peer->claims;
+    claims->cluster_id = greeting->cluster_id;
+    claims->greeted_us = peers->now.boot_us;
     if (!is_of_peer(peer, greeting->from_store)) {
         update_claim(&claims->rejoining, greeting, address, peers->now.boot_us);
         return;

@@ -289,7 +289,7 @@ enum hello_verdict handshake_check_dialler(struct peers *peers, const struct hel
     bool is_unknown = verdict == HELLO_NOT_A_MEMBER || verdict == HELLO_STORE_DIFFERS;
     if (verdict != HELLO_WELCOME && !is_unknown)
         return verdict; /* the view may belong to another cluster */
-    bool is_new_member = peers_store_view(peers, hello->from_node, hello->from_store, view);
+    bool is_new_member = peers_store_view(peers, hello, view);
     if (is_unknown)
         return is_new_member ? HELLO_RETRY : verdict;
     if (runs_twice(peers, peer, hello))
@@ -361,7 +361,7 @@ void handshake_store_view(struct peers *peers, const struct hello *challenge,
         verdict == HELLO_WELCOME || verdict == HELLO_DIAL_REQUEST || verdict == HELLO_STALE;
     if (hello_check(challenge, &peers->self) != HELLO_CLUSTER_DIFFERS &&
         (peers->self.cluster_id != 0 || is_member))
-        (void)peers_store_view(peers, challenge->from_node, challenge->from_store, view);
+        (void)peers_store_view(peers, challenge, view);
 }
 
 static void on_verdict(struct peers *peers, struct link *link, struct bytes payload)

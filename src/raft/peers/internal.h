@@ -145,8 +145,8 @@ struct peer_claims {
     struct peers_claim own, rejoining;
     uint32_t dial_choice;    /* which of the known addresses is dialled, modulo their number */
     uint64_t rival_until_us; /* see peers_find_rival */
-    bool has_cluster;        /* only of a seed: its last answer came from a node with a cluster */
-    uint64_t seed_node;      /* the number of this node; 0: the seed has not answered yet */
+    uint64_t cluster_id, greeted_us; /* of the last handshake with a valid proof; 0: none */
+    uint64_t seed_node; /* only of a seed: the number of the node that has answered; 0: none */
 };
 
 /* The identity of the peer in the last peers_wire_handshake. */
@@ -222,6 +222,7 @@ struct peers {
     struct peers_view view; /* the membership view of this node's own log */
     struct received_view *views[VIEWS_MAX];
     size_t view_count;
+    uint64_t met_cluster_id; /* of the first view that this node has stored without a cluster */
 
     struct listeners listeners;
     bool is_listening;
@@ -318,8 +319,9 @@ void seeds_record_new_node(struct peers *peers, const struct hello *greeting,
 
 /* If a received view is newer than the local one, stores it until the end of the tick. Returns true
  * if the view is newer and the sender is one of its members. */
-bool peers_store_view(struct peers *peers, uint64_t sender, uint64_t store_id,
+bool peers_store_view(struct peers *peers, const struct hello *sender,
                       const struct peers_view *view);
+void peers_drop_views(struct peers *peers);  /* removes what all received views have added */
 void peers_apply_views(struct peers *peers); /* adds the members that the received views name */
 
 /* ---- functions of channel.c ---- */

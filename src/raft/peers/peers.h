@@ -246,6 +246,11 @@ void peers_set_applying(struct peers *peers, bool is_applying);
 bool peers_may_seeds_have_cluster(const struct peers *peers);
 /* Returns whether the node with this number has answered at the address of a seed. */
 bool peers_has_seed_answered(const struct peers *peers, uint64_t node);
+/* A node without a cluster remembers the members of the cluster that it has met, and accepts no
+ * other directories for them. This function forgets this cluster, and returns its id, if each of
+ * its members either answers without it, or is silent and has a number above `with_data` (0:
+ * unknown). Otherwise it returns 0. */
+uint64_t peers_forget_lost_cluster(struct peers *peers, uint64_t with_data);
 /* Returns the number and the address of a node that has just applied, once for each handshake. It
  * may be a member already. */
 bool peers_take_new_node(struct peers *peers, struct member *out);

@@ -31,7 +31,7 @@ bool peers_may_seeds_have_cluster(const struct peers *peers)
 {
     for (size_t i = peers_count(peers); i < peers->peer_count; i++) {
         const struct peer *seed = peers->peers[i];
-        if (seed->claims.has_cluster || seed->error[0] == 0)
+        if (seed->claims.cluster_id != 0 || seed->error[0] == 0)
             return true;
     }
     return false;
@@ -65,11 +65,58 @@ void seeds_record_answer(struct peers *peers, struct peer *seed, const struct he
         members.at[0].peer_port = seed->member.port;
     }
     view.members = &members;
-    seed->claims.has_cluster = challenge->cluster_id != 0;
+    seed->claims.cluster_id = challenge->cluster_id;
+    seed->claims.greeted_us = peers->now.boot_us;
     seed->claims.seed_node = challenge->from_node;
     (void)snprintf(seed->error, sizeof(seed->error), "node %llu, which belongs to %s cluster",
-                   (unsigned long long)challenge->from_node, seed->claims.has_cluster ? "a" : "no");
-    (void)peers_store_view(peers, challenge->from_node, challenge->from_store, &view);
+                   (unsigned long long)challenge->from_node,
+                   challenge->cluster_id != 0 ? "a" : "no");
+    (void)peers_store_view(peers, challenge, &view);
+}
+
+/* ---- a cluster that no longer exists ---- */
+
+static bool is_answering(const struct peers *peers, const struct peer *peer)
+{
+    return peer != NULL && peer->claims.greeted_us != 0 &&
+           peers->now.boot_us - peer->claims.greeted_us < APPLICATION_US;
+}
+
+/* An old answer proves nothing, because the node may have joined the cluster since. */
+static bool may_have_met_cluster(struct peers *peers, uint64_t node, uint64_t with_data)
+{
+    const struct peer *peer = peers_find(peers, node);
+    if (is_answering(peers, peer))
+        return peer->claims.cluster_id == peers->met_cluster_id;
+    return with_data == 0 || node <= with_data;
+}
+
+static bool is_met_cluster_lost(struct peers *peers, uint64_t with_data)
+{
+    for (size_t i = 0; i < peers->peer_count; i++) {
+        const struct peer *peer = peers->peers[i];
+        bool had_cluster = peer->claims.cluster_id == peers->met_cluster_id;
+        uint64_t node = peer_is_seed(peer) ? peer->claims.seed_node : peer->member.node;
+        if ((had_cluster && is_answering(peers, peer)) ||
+            ((had_cluster || peer->reported_at.last_index != 0) &&
+             may_have_met_cluster(peers, node, with_data)))
+            return false;
+    }
+    return true;
+}
+
+uint64_t peers_forget_lost_cluster(struct peers *peers, uint64_t with_data)
+{
+    ASSERT(peers->self.cluster_id == 0);
+    uint64_t lost = peers->met_cluster_id;
+    if (lost == 0 || peers->view_count > 0 || !is_met_cluster_lost(peers, with_data))
+        return 0;
+    for (size_t i = 0; i < peers->peer_count; i++) {
+        if (peers->peers[i]->claims.cluster_id == lost)
+            peers->peers[i]->claims.cluster_id = 0;
+    }
+    peers_drop_views(peers);
+    return lost;
 }
 
 /* ---- the members ---- */

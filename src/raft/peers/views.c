@@ -29,22 +29,25 @@ static bool has_member(const struct peers_view *view, uint64_t node, uint64_t st
     return false;
 }
 
-bool peers_store_view(struct peers *peers, uint64_t sender, uint64_t store_id,
+bool peers_store_view(struct peers *peers, const struct hello *sender,
                       const struct peers_view *view)
 {
     size_t at = 0;
     if (!view_is_newer(view, &peers->view) || NODE_MUTANT(newer_views_are_ignored))
         return false;
-    while (at < peers->view_count && peers->views[at]->sender != sender)
+    while (at < peers->view_count && peers->views[at]->sender != sender->from_node)
         at++;
     if (at == VIEWS_MAX)
         return false;
     if (at == peers->view_count)
         peers->views[peers->view_count++] = mem_alloc(sizeof(struct received_view));
     struct received_view *received = peers->views[at];
-    *received = (struct received_view){.sender = sender, .view = *view, .members = *view->members};
+    *received = (struct received_view){
+        .sender = sender->from_node, .view = *view, .members = *view->members};
     received->view.members = &received->members;
-    return has_member(view, sender, store_id);
+    if (peers->self.cluster_id == 0 && peers->met_cluster_id == 0)
+        peers->met_cluster_id = sender->cluster_id;
+    return has_member(view, sender->from_node, sender->from_store);
 }
 
 /* ---- applying received views ---- */
@@ -115,15 +118,15 @@ void peers_apply_views(struct peers *peers)
     peers->view_count = 0;
 }
 
-/* ---- the local view ---- */
+/* ---- expiry ---- */
 
-void peers_set_view(struct peers *peers, const struct peers_view *view)
+/* Removes the members that were reported by views up to this position; NULL: by any view. */
+static void expire_views(struct peers *peers, const struct peers_view *position)
 {
-    bool has_moved = view_is_newer(view, &peers->view);
-    peers->view = *view;
-    for (size_t i = peers->peer_count; has_moved && i-- > 0;) {
+    for (size_t i = peers->peer_count; i-- > 0;) {
         struct peer *peer = peers->peers[i];
-        if (peer->reported_at.last_index == 0 || view_is_newer(&peer->reported_at, view))
+        if (peer->reported_at.last_index == 0 ||
+            (position != NULL && view_is_newer(&peer->reported_at, position)))
             continue;
         peer->reported_at = (struct peers_view){0};
         if (peer->is_listed)
@@ -131,4 +134,18 @@ void peers_set_view(struct peers *peers, const struct peers_view *view)
         else
             peers_delete(peers, peer);
     }
+}
+
+void peers_set_view(struct peers *peers, const struct peers_view *view)
+{
+    bool has_moved = view_is_newer(view, &peers->view);
+    peers->view = *view;
+    if (has_moved)
+        expire_views(peers, view);
+}
+
+void peers_drop_views(struct peers *peers)
+{
+    expire_views(peers, NULL);
+    peers->met_cluster_id = 0;
 }
