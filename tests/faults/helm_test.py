@@ -15,8 +15,8 @@ import readme
 from admin import ADMIN
 from image import image_root
 from kubelet import Kubelet
-from kubernetes_api import (BRIDGE, FILES, PROGRAMS, VARIABLES, api, start, start_control_plane,
-                            wait_until_it_answers)
+from kubernetes_api import (BRIDGE, FILES, PROGRAMS, VARIABLES, api, send, start,
+                            start_control_plane, wait_until_it_answers)
 from machine import ISOLATED, prepare_namespaces, read, run, write
 from options import ROOT
 from quoin import ENDED_LOGS, same, wait_for
@@ -128,11 +128,13 @@ def test_the_members_follow_the_replicas_and_clients_notice_nothing(kubelet):
             shell(f"{upgrade} replicas=5")
             release.wait_for_size(5)
             wait_for(lambda: release.call("RAFT", "TRANSFER", 0, 5) == b"OK", SECONDS)
-            shell("kubectl scale statefulset quoin --replicas=3")
+            shell("kubectl scale statefulset quoin --replicas=4")
+            release.wait_for_size(4)
+            shell(f"{upgrade} replicas=3")
             release.wait_for_size(3)
             same(release.pods(), founders)
-            assert "set replicas=3" in shell(f"{upgrade} config.maxclients=77", code=1)
-            shell(f"{upgrade} replicas=3,config.maxclients=77")
+            assert "quoin-scale" not in shell("kubectl get serviceaccount,role,rolebinding,job")
+            shell(f"{upgrade} config.maxclients=77")
             wait_for(lambda: not release.pods().keys() & founders, SECONDS, "new pods")
             release.wait_for_size(3)
         same(release.call("CONFIG", "GET", "maxclients")[1], b"77")
@@ -146,6 +148,32 @@ def test_the_members_follow_the_replicas_and_clients_notice_nothing(kubelet):
         release.wait_for_size(3)
         same([release.call("GET", "k", host=host) for host in release.addresses()], [b"kept"] * 3)
         shell("helm uninstall quoin")
+
+
+def test_corrected_values_reach_pods_that_cannot_start_or_have_no_password(kubelet):
+    def readiness():
+        with contextlib.suppress(OSError):
+            return [send("HTTP", address, 6390, "GET", "/ready") for node in (1, 2, 3)
+                    for address in release.addresses(f"-{node}.quoin-c-nodes")]
+    refusal = 503, (b"protected mode refuses the clients of other machines: set a password with "
+                    b"requirepass\nnot ready\n")
+    with showing_logs(kubelet):
+        release = Release(kubelet, "quoin-c", "a")
+        upgrade = "helm upgrade quoin-c conf/helm --reuse-values --set"
+        shell(f"""kubectl create secret generic open --from-literal='a.conf=cluster-secret b'
+            kubectl create secret generic closed --from-literal='a.conf=cluster-secret b' \
+                --from-literal='b.conf=requirepass a'
+            helm install quoin-c {REQUIRED},secret=typo""")
+        wait_for(lambda: len(release.pods()) == 3, SECONDS)
+        shell(f"{upgrade} secret=open")
+        wait_for(lambda: all("Ready to accept" in release.log_of(node) for node in (1, 2, 3)),
+                 SECONDS, "three servers")
+        wait_for(lambda: readiness() == [refusal] * 3, SECONDS, "the reason")
+        same(release.addresses(), [])
+        shell(f"{upgrade} secret=closed")
+        release.wait_for_size(3)
+        same(release.call("SET", "k", "v"), b"OK")
+        shell("helm uninstall quoin-c")
 
 
 def test_with_tls_a_backup_starts_a_new_cluster_but_does_not_replace_a_lost_volume(kubelet):

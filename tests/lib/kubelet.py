@@ -104,14 +104,21 @@ class Pod:
         run("pkill", "-P", process.pid, code=None)
         assert process.wait(self.spec["terminationGracePeriodSeconds"]) == 0, self.name
 
-    def report(self, phase, is_ready=False):
-        if self.reported == (phase, is_ready):
+    def statuses(self, kind, running):
+        return [{"name": one["name"], "image": one["image"], "imageID": "", "ready": False,
+                 "restartCount": 0, "state": {"running" if one is running else "waiting": {}}}
+                for one in self.spec.get(kind, [])]
+
+    def report(self, phase, is_ready=False, running=None):
+        if self.reported == (phase, is_ready, running):
             return
-        self.reported = phase, is_ready
+        self.reported = phase, is_ready, running
         ready = {"type": "Ready", "status": str(is_ready),
                  "lastTransitionTime": time.strftime("%FT%TZ", time.gmtime())}
         self.api("PATCH", f"{self.path}/status", {"status": {
-            "phase": phase, "podIP": self.address, "conditions": [ready]}})
+            "phase": phase, "podIP": self.address, "conditions": [ready],
+            "containerStatuses": self.statuses("containers", running),
+            "initContainerStatuses": self.statuses("initContainers", running)}})
 
     def passes(self, container, probe):
         request = container[probe]["httpGet"]
@@ -125,6 +132,7 @@ class Pod:
         """The container is not restarted, because it should not fail."""
         process, failed_from = self.start(container), None
         probe = container["readinessProbe"]
+        self.report("Running", False, container)
         while not self.is_deleted.wait(PAUSE):
             assert process.poll() is None, f"{self.name} has ended"
             is_ready = self.passes(container, "readinessProbe")
@@ -132,11 +140,24 @@ class Pod:
             failed_from = None if is_ready else failed_from or time.monotonic()
             tolerated = probe["periodSeconds"] * (probe["failureThreshold"] - 1)
             if is_ready or time.monotonic() - failed_from > tolerated:
-                self.report("Running", is_ready)
+                self.report("Running", is_ready, container)
         time.sleep(container["lifecycle"]["preStop"]["sleep"]["seconds"])
         self.stop(process)
 
+    def lacks_a_secret(self):
+        secrets = self.api("GET", f"{self.namespace}/secrets")["items"]
+        return not {one["secret"]["secretName"] for one in self.spec.get("volumes", [])
+                    if "secret" in one} <= {one["metadata"]["name"] for one in secrets}
+
     def live(self):
+        if self.lacks_a_secret():
+            self.is_deleted.wait()
+        else:
+            self.run_containers()
+        if self.is_deleted.is_set():
+            self.api("DELETE", f"{self.path}?gracePeriodSeconds=0")
+
+    def run_containers(self):
         run("sh", "-ec", f"""ip netns add {self.network}
             ip link add {self.network} up master bridge type veth peer eth0 netns {self.network}
             ip -n {self.network} address add {self.address}/24 dev eth0
@@ -149,6 +170,7 @@ class Pod:
             if container.get("restartPolicy") == "Always":
                 sidecars.append(self.start(container))
                 continue
+            self.report("Pending", running=container)
             while self.start(container).wait() != 0:
                 assert self.name in self.kubelet.retried, container["name"]
                 assert not self.is_deleted.wait(1), container["name"]
@@ -161,8 +183,6 @@ class Pod:
         for process in sidecars:
             self.stop(process)
         run("ip", "link", "delete", self.network)
-        if self.is_deleted.is_set():
-            self.api("DELETE", f"{self.path}?gracePeriodSeconds=0")
 
 
 class Kubelet:

@@ -39,7 +39,6 @@ http{{ if .Values.tls.secret }}s{{ end }}
 {{- end }}
 
 {{- define "quoin.pod" -}}
-serviceAccountName: {{ include "quoin.name" . }}
 automountServiceAccountToken: false
 enableServiceLinks: false
 imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
@@ -64,6 +63,14 @@ securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
+{{- end }}
+
+{{- define "quoin.accountVolume" -}}
+name: account
+projected:
+  sources:
+    - serviceAccountToken: {path: token}
+    - configMap: {name: kube-root-ca.crt}
 {{- end }}
 
 {{- define "quoin.nodeVariable" -}}

@@ -12,10 +12,5 @@
 {{- if and (gt $ready 1) $replicas (ne (contains "\ntls-cluster yes" (index $old "quoin.conf")) (not (empty .Values.tls.secret))) }}
 {{- fail "nodes with and without TLS have no contact: set replicas=0 together with tls.secret, and then raise it again" }}
 {{- end }}
-{{- range $set.metadata.managedFields }}
-{{- if and (eq (toString .subresource) "scale") (ne (int $set.spec.replicas) $replicas) }}
-{{- fail (print "kubectl scale has taken over the number of pods: set replicas=" $set.spec.replicas ", or first run kubectl scale statefulset " $name " --replicas=" $replicas) }}
-{{- end }}
-{{- end }}
 {{- end }}
 {{- end }}

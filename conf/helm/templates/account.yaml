@@ -8,11 +8,16 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {{- include "quoin.metadata" . | nindent 2 }}
 rules:
-  - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [{{ $name }}], verbs: [get]}
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}], verbs: [get]}
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
     resourceNames: [{{ include "quoin.list" (list (print "data-" $name "-*") 9) }}]
     verbs: [get]
+  # Pods that cannot start are deleted when an update has corrected their values.
+  - apiGroups: [""]
+    resources: [pods]
+    resourceNames: [{{ include "quoin.list" (list (print $name "-*") 9) }}]
+    verbs: [get, delete]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

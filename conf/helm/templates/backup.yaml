@@ -17,6 +17,7 @@ spec:
           labels: {{- include "quoin.labels" . | nindent 12 }}
             app.kubernetes.io/component: backup
         spec: {{- include "quoin.pod" . | nindent 10 }}
+          serviceAccountName: {{ include "quoin.name" . }}
           restartPolicy: Never
           containers:
             - name: backup {{- include "quoin.container" . | nindent 14 }}

@@ -14,7 +14,7 @@ kind: ConfigMap
 metadata: {{- include "quoin.metadata" . | nindent 2 }}
 data:
   shards: {{ quote .Values.shards }}
-  # Kubernetes does not replace a pod whose restore fails, but each new attempt reads these again.
+  # Each new attempt of a restore reads these again, so a change of them restarts no pod.
   restore-from: {{ quote .Values.restore.from }}
   restore-time: {{ quote .Values.restore.time }}
   quoin.conf: | {{- include "quoin.directives" . | nindent 4 }}

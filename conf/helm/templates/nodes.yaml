@@ -29,6 +29,7 @@ spec:
       {{- $checksum := dict "checksum/directives" (include "quoin.directives" . | sha256sum) }}
       annotations: {{ merge $checksum .Values.podAnnotations | toJson }}
     spec: {{- include "quoin.pod" . | nindent 6 }}
+      serviceAccountName: {{ $name }}
       terminationGracePeriodSeconds: 120
       {{- if eq .Values.spread.machines "required" }}
       affinity:
@@ -126,11 +127,7 @@ spec:
         - {name: tls, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
         {{- end }}
         - {name: replicas, emptyDir: {medium: Memory}}
-        - name: account
-          projected:
-            sources:
-              - serviceAccountToken: {path: token}
-              - configMap: {name: kube-root-ca.crt}
+        - {{- include "quoin.accountVolume" . | nindent 10 }}
   volumeClaimTemplates:
     - metadata:
         name: data

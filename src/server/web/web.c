@@ -7,7 +7,9 @@
 #include "base/metrics/metrics.h"
 #include "base/os/crash.h"
 #include "base/util/mem.h"
+#include "server/access/protected_mode.h"
 #include "server/resp/tls_settings.h"
+#include "server/server.h"
 #include "server/web/internal.h"
 
 /* The page loads only its own files, and other sites can neither embed nor read a response. There
@@ -43,6 +45,11 @@ static void handle_ready(void *context, struct http_connection *connection,
         buf_printf(&body, "this node %s\n", web->start_phase);
     else
         web->node.explain_unreadiness(web->node.context, &body);
+    if (web->node.server != NULL &&
+        protected_mode_refuses(server_sessions(web->node.server),
+                               http_connection_socket(connection)->is_loopback))
+        buf_append_string(&body, "protected mode refuses the clients of other machines: set a "
+                                 "password with requirepass\n");
     bool is_ready = body.size == 0;
     buf_append_string(&body, is_ready ? "ready\n" : "not ready\n");
     http_respond(connection,

@@ -5,3 +5,4 @@
 
 extern const struct tool_command replicas_command;
 extern const struct tool_command first_start_command;
+extern const struct tool_command release_scale_command;
