@@ -6,7 +6,9 @@ import time
 
 import pytest
 
+from admin import ADMIN
 from cluster import Cluster
+from machine import run
 from quoin import StartFailed, same, wait_for
 
 SECONDS = 60
@@ -146,15 +148,33 @@ def test_nodes_that_are_emptied_in_turn_found_a_cluster_only_after_the_last_one(
             empty_node(cluster, number, [1, 2, 3], **directives)
             wait_for_line(cluster[number], "Node 4 at")
         cluster.kill(4)
+        limit.write_text("3\n")  # One number limits the members, and gives up no data.
         notes = cluster[1].log().count("A new one needs")
         wait_for(lambda: cluster[1].log().count("A new one needs") > notes + 1, SECONDS)
         assert all("no longer waits" not in cluster[number].log() for number in (1, 2, 3))
         if last == "deleted":
-            limit.write_text("3\n")
+            limit.write_text("3 3\n")
         else:
             empty_node(cluster, 4, [1, 2, 3])
         wait_for_voters(cluster, *range(1, 4 if last == "deleted" else 5))
         same(cluster.on_leader("GET", "k"), None)
+
+
+def test_empty_nodes_join_the_cluster_that_a_former_member_has_recovered():
+    with Cluster(4) as cluster:
+        same(cluster.on_leader("SET", "k", "old"), b"OK")
+        cluster.wait_until_equal()
+        for number in (1, 2, 3):
+            cluster.kill(number)
+        for number in (1, 2, 3):
+            empty_node(cluster, number, [1, 2, 3])
+            wait_for_line(cluster[number], "Node 4 at")
+        cluster.kill(4)
+        run(ADMIN, "recover", "--dir", cluster[4].data, "--force")
+        cluster.start(4)
+        wait_for_voters(cluster, 1, 2, 3, 4)
+        same(cluster.on_leader("GET", "k"), b"old")
+        assert all("no longer waits" not in cluster[number].log() for number in (1, 2, 3))
 
 
 def test_no_cluster_is_founded_until_each_node_that_may_have_data_has_answered(tmp_path):

@@ -148,6 +148,7 @@ bool cluster_host_is_loopback(const char *host)
 static bool parse_node_max(struct bytes line, struct node_max *out)
 {
     const uint8_t *space = find_last_byte(line, ' ');
+    out->knows_volumes = space != NULL;
     return number_parse_u64(space == NULL ? line : text_before(line, space), &out->member) &&
            number_parse_u64(space == NULL ? line : text_after(line, space), &out->with_data) &&
            out->member <= out->with_data;

@@ -32,6 +32,7 @@ struct node_max {
     /* The highest number of a node that may have data. A cluster is founded only if all nodes up to
      * this one lack a cluster, because the founders may have lost their disks. */
     uint64_t with_data;
+    bool knows_volumes; /* The file has this second number. Otherwise it is `member`. */
 };
 
 /* Sets *problem to a static text if the file is unreadable or invalid, and leaves it unchanged

@@ -251,13 +251,12 @@ static bool handle_inputs(struct formation_wait *wait, struct buf *error)
 
 /* ---- founding ---- */
 
-/* Returns node_max.with_data; 0: it is unknown. */
-static uint64_t read_last_node_with_data(const struct formation_options *options)
+static struct node_max read_node_max(const struct formation_options *options)
 {
     const char *ignored;
     if (options->node_max_file == NULL)
-        return 0;
-    return cluster_list_read_node_max(disk_read_only(), options->node_max_file, &ignored).with_data;
+        return (struct node_max){0};
+    return cluster_list_read_node_max(disk_read_only(), options->node_max_file, &ignored);
 }
 
 /* Returns true if a node that is not listed may have a cluster. *node is its number, or 0 if the
@@ -267,7 +266,7 @@ static bool find_silent_node(const struct formation_wait *wait, uint64_t *node)
     const struct formation_options *options = &wait->options;
     if (options->node_max_file == NULL)
         return false;
-    *node = read_last_node_with_data(options);
+    *node = read_node_max(options).with_data;
     if (*node == 0)
         return true;
     while (*node > 0 && (members_find(&wait->listed, *node) != NULL ||
@@ -280,7 +279,7 @@ bool formation_may_found_cluster(const struct formation_wait *wait)
 {
     uint64_t self = wait->options.identity->node_id, silent;
     if (wait->options.identity->cluster_id != 0 || wait->listed.at[0].node != self ||
-        peers_may_seeds_have_cluster(wait->options.peers) || find_silent_node(wait, &silent))
+        peers_may_have_cluster(wait->options.peers) || find_silent_node(wait, &silent))
         return false;
     for (uint32_t i = 0; i < wait->listed.count; i++) {
         const struct formation_node *node = &wait->nodes[i];
@@ -421,7 +420,11 @@ static void forget_lost_cluster(struct formation_wait *wait, uint64_t boot_us)
     if (options->identity->cluster_id != 0 || boot_us - wait->checked_us < CHECK_PERIOD_US)
         return;
     wait->checked_us = boot_us;
-    uint64_t lost = peers_forget_lost_cluster(options->peers, read_last_node_with_data(options));
+    struct node_max node_max = read_node_max(options);
+    const struct peers_evidence evidence = {
+        .last_volume = node_max.knows_volumes ? node_max.with_data : 0,
+        .is_founder = wait->listed.at[0].node == options->identity->node_id};
+    uint64_t lost = peers_forget_lost_cluster(options->peers, &evidence);
     if (lost != 0)
         log_write(options->log, LOG_LEVEL_WARNING,
                   "Formation: no member of cluster %016llx has its data any more, so this node no "

@@ -242,15 +242,18 @@ uint64_t peers_node_at(const struct peers *peers, size_t at); /* node id; ordere
 void peers_add_seed(struct peers *peers, const struct member *address);
 /* Sets whether this node asks for a place in each handshake. Only then are the seeds dialled. */
 void peers_set_applying(struct peers *peers, bool is_applying);
-/* Returns true if a seed belongs to a cluster, or has not been tried yet. */
-bool peers_may_seeds_have_cluster(const struct peers *peers);
+/* Returns true if a seed or an answering peer belongs to a cluster, or a seed was not tried yet. */
+bool peers_may_have_cluster(const struct peers *peers);
 /* Returns whether the node with this number has answered at the address of a seed. */
 bool peers_has_seed_answered(const struct peers *peers, uint64_t node);
+struct peers_evidence {
+    uint64_t last_volume; /* Nodes with higher numbers have no data. 0: any node may have some. */
+    bool is_founder;      /* This node would found the next cluster. */
+};
 /* A node without a cluster remembers the members of the cluster that it has met, and accepts no
- * other directories for them. This function forgets this cluster, and returns its id, if each of
- * its members either answers without it, or is silent and has a number above `with_data` (0:
- * unknown). Otherwise it returns 0. */
-uint64_t peers_forget_lost_cluster(struct peers *peers, uint64_t with_data);
+ * other directories for them. If none of these members can have the data any more, this function
+ * forgets the cluster, and returns its id. Otherwise it returns 0. */
+uint64_t peers_forget_lost_cluster(struct peers *peers, const struct peers_evidence *evidence);
 /* Returns the number and the address of a node that has just applied, once for each handshake. It
  * may be a member already. */
 bool peers_take_new_node(struct peers *peers, struct member *out);

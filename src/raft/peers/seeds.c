@@ -6,6 +6,7 @@
  * the handshake with the other peers. */
 #include <stdio.h>
 
+#include "base/codec/cluster_id.h"
 #include "raft/peers/internal.h"
 
 enum { APPLICATION_US = 3 * DIAL_MAX_US }; /* A new node that still runs has dialled again. */
@@ -27,8 +28,18 @@ void peers_set_applying(struct peers *peers, bool is_applying)
     peers->is_applying = is_applying;
 }
 
-bool peers_may_seeds_have_cluster(const struct peers *peers)
+static bool is_answering(const struct peers *peers, const struct peer *peer)
 {
+    return peer != NULL && peer->claims.greeted_us != 0 &&
+           peers->now.boot_us - peer->claims.greeted_us < APPLICATION_US;
+}
+
+bool peers_may_have_cluster(const struct peers *peers)
+{
+    for (size_t i = 0; i < peers_count(peers); i++) {
+        if (is_answering(peers, peers->peers[i]) && peers->peers[i]->claims.cluster_id != 0)
+            return true;
+    }
     for (size_t i = peers_count(peers); i < peers->peer_count; i++) {
         const struct peer *seed = peers->peers[i];
         if (seed->claims.cluster_id != 0 || seed->error[0] == 0)
@@ -76,22 +87,19 @@ void seeds_record_answer(struct peers *peers, struct peer *seed, const struct he
 
 /* ---- a cluster that no longer exists ---- */
 
-static bool is_answering(const struct peers *peers, const struct peer *peer)
-{
-    return peer != NULL && peer->claims.greeted_us != 0 &&
-           peers->now.boot_us - peer->claims.greeted_us < APPLICATION_US;
-}
-
-/* An old answer proves nothing, because the node may have joined the cluster since. */
-static bool may_have_met_cluster(struct peers *peers, uint64_t node, uint64_t with_data)
+/* An old answer proves nothing, because the node may have joined the cluster since. Another cluster
+ * may have the data, too: that of a recovery has a related id, and that of a restore any id. */
+static bool may_have_data(struct peers *peers, uint64_t node, const struct peers_evidence *evidence)
 {
     const struct peer *peer = peers_find(peers, node);
-    if (is_answering(peers, peer))
-        return peer->claims.cluster_id == peers->met_cluster_id;
-    return with_data == 0 || node <= with_data;
+    if (!is_answering(peers, peer))
+        return evidence->last_volume == 0 || node <= evidence->last_volume;
+    uint64_t id = peer->claims.cluster_id;
+    return id == peers->met_cluster_id || cluster_ids_are_related(id, peers->met_cluster_id) ||
+           (id != 0 && evidence->is_founder);
 }
 
-static bool is_met_cluster_lost(struct peers *peers, uint64_t with_data)
+static bool is_met_cluster_lost(struct peers *peers, const struct peers_evidence *evidence)
 {
     for (size_t i = 0; i < peers->peer_count; i++) {
         const struct peer *peer = peers->peers[i];
@@ -99,17 +107,17 @@ static bool is_met_cluster_lost(struct peers *peers, uint64_t with_data)
         uint64_t node = peer_is_seed(peer) ? peer->claims.seed_node : peer->member.node;
         if ((had_cluster && is_answering(peers, peer)) ||
             ((had_cluster || peer->reported_at.last_index != 0) &&
-             may_have_met_cluster(peers, node, with_data)))
+             may_have_data(peers, node, evidence)))
             return false;
     }
     return true;
 }
 
-uint64_t peers_forget_lost_cluster(struct peers *peers, uint64_t with_data)
+uint64_t peers_forget_lost_cluster(struct peers *peers, const struct peers_evidence *evidence)
 {
     ASSERT(peers->self.cluster_id == 0);
     uint64_t lost = peers->met_cluster_id;
-    if (lost == 0 || peers->view_count > 0 || !is_met_cluster_lost(peers, with_data))
+    if (lost == 0 || peers->view_count > 0 || !is_met_cluster_lost(peers, evidence))
         return 0;
     for (size_t i = 0; i < peers->peer_count; i++) {
         if (peers->peers[i]->claims.cluster_id == lost)
