@@ -7,6 +7,7 @@ import random
 import re
 import ssl
 import threading
+import time
 
 import pytest
 import yaml
@@ -150,7 +151,7 @@ def test_the_members_follow_the_replicas_and_clients_notice_nothing(kubelet):
         shell("helm uninstall quoin")
 
 
-def test_corrected_values_reach_pods_that_cannot_start_or_have_no_password(kubelet):
+def test_corrected_values_reach_stuck_pods_but_wrong_ones_replace_no_pod_that_has_served(kubelet):
     def readiness():
         with contextlib.suppress(OSError):
             return [send("HTTP", address, 6390, "GET", "/ready") for node in (1, 2, 3)
@@ -173,6 +174,19 @@ def test_corrected_values_reach_pods_that_cannot_start_or_have_no_password(kubel
         shell(f"{upgrade} secret=closed")
         release.wait_for_size(3)
         same(release.call("SET", "k", "v"), b"OK")
+        served = {uid: kubelet.pods[uid] for uid in release.pods()
+                  if kubelet.pods[uid].name != "quoin-c-3"}
+        shell(f"{upgrade} secret=open")
+        wait_for(lambda: refusal in (readiness() or []), SECONDS, "the update of one pod")
+        for pod in served.values():
+            pod.is_down.set()
+        wait_for(lambda: not release.addresses(), SECONDS, "the end of the other servers")
+        time.sleep(8)  # The sidecars examine the pods twice meanwhile.
+        for pod in served.values():
+            pod.is_down.clear()
+        wait_for(lambda: len(release.addresses()) == 2, SECONDS, "their return")
+        assert served.keys() < release.pods().keys()
+        same(release.call("GET", "k"), b"v")
         shell("helm uninstall quoin-c")
 
 

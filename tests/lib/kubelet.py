@@ -18,6 +18,7 @@ import traceback
 
 from kubernetes_api import BRIDGE, PORT, send
 from machine import ENVIRONMENT, MEMORY, read, run, write
+from quoin import wait_for
 
 HOSTS = f"{MEMORY}/hosts"
 HOSTS_SIZE = 4096
@@ -36,7 +37,8 @@ class Pod:
         self.network, self.address = f"net{number}", f"10.9.0.{number}"
         self.log_path = f"{MEMORY}/{self.network}.log"
         self.is_deleted = threading.Event()
-        self.volumes, self.reported = {}, None
+        self.volumes, self.conditions, self.reported = {}, {}, None
+        self.is_down = threading.Event()  # Its server is killed, and restarted after clear().
         write(self.log_path, "")
 
     def files_of(self, source):
@@ -113,10 +115,12 @@ class Pod:
         if self.reported == (phase, is_ready, running):
             return
         self.reported = phase, is_ready, running
-        ready = {"type": "Ready", "status": str(is_ready),
-                 "lastTransitionTime": time.strftime("%FT%TZ", time.gmtime())}
+        now = time.strftime("%FT%TZ", time.gmtime())
+        for kind, status in ("Ready", str(is_ready)), ("Initialized", str(phase != "Pending")):
+            if self.conditions.get(kind, {}).get("status") != status:
+                self.conditions[kind] = {"type": kind, "status": status, "lastTransitionTime": now}
         self.api("PATCH", f"{self.path}/status", {"status": {
-            "phase": phase, "podIP": self.address, "conditions": [ready],
+            "phase": phase, "podIP": self.address, "conditions": [*self.conditions.values()],
             "containerStatuses": self.statuses("containers", running),
             "initContainerStatuses": self.statuses("initContainers", running)}})
 
@@ -129,11 +133,17 @@ class Pod:
         return False
 
     def serve(self, container):
-        """The container is not restarted, because it should not fail."""
+        """The container should not fail by itself."""
         process, failed_from = self.start(container), None
         probe = container["readinessProbe"]
         self.report("Running", False, container)
         while not self.is_deleted.wait(PAUSE):
+            if self.is_down.is_set():
+                run("pkill", "-KILL", "-P", process.pid, code=None)
+                self.report("Running")
+                wait_for(lambda: not self.is_down.is_set(), 300)
+                process = self.start(container)
+                self.report("Running", False, container)
             assert process.poll() is None, f"{self.name} has ended"
             is_ready = self.passes(container, "readinessProbe")
             assert not is_ready or self.passes(container, "livenessProbe")

@@ -39,6 +39,7 @@ metadata:
 spec:
   backoffLimit: 0
   activeDeadlineSeconds: 240
+  ttlSecondsAfterFinished: 3600  # A failed Job keeps its log, also after an uninstall.
   template:
     metadata:
       labels: {{- include "quoin.labels" . | nindent 8 }}

@@ -21,7 +21,7 @@ struct watch {
     char *file;
     struct api api;
     struct buf note;
-    struct buf revision;            /* of an update that is under way; empty: none */
+    struct buf revision;            /* of an update without any ready pod; empty: none */
     uint64_t replicas, last_volume; /* 0: unknown */
 };
 
@@ -29,6 +29,8 @@ static void note_update(struct watch *watch)
 {
     const struct api *api = &watch->api;
     if (api_number(api, "status.observedGeneration") == api_number(api, "metadata.generation") &&
+        api_number(api, "spec.updateStrategy.rollingUpdate.partition") == 0 &&
+        api_number(api, "status.readyReplicas") == 0 &&
         api_number(api, "status.updatedReplicas") < api_number(api, "status.replicas"))
         buf_append(&watch->revision, api_text(api, NULL, "status.updateRevision"));
 }

@@ -13,6 +13,22 @@ static bool is_running(const struct api *api, const char *statuses, const char *
     return false;
 }
 
+/* Kubernetes keeps no history, but a pod that was ready has lost this state after it was
+ * initialized. Times of RFC 3339 are sorted like their texts. */
+static bool has_been_ready(const struct api *api)
+{
+    struct bytes initialized = {0}, changed = {0};
+    API_FOR_EACH(condition, api, "status.conditions") {
+        struct bytes type = api_text(api, condition, "type");
+        if (bytes_is_word(type, "ready"))
+            changed = api_text(api, condition, "lastTransitionTime");
+        if (bytes_is_word(type, "initialized") &&
+            bytes_is_word(api_text(api, condition, "status"), "true"))
+            initialized = api_text(api, condition, "lastTransitionTime");
+    }
+    return initialized.size > 0 && bytes_compare(changed, initialized) > 0;
+}
+
 static void select_pod(struct api *api, const struct tool *tool, uint64_t node)
 {
     api_select(api, "api/v1", "pods/%s-%" PRIu64, tool->operand, node);
@@ -44,7 +60,8 @@ void stuck_pods_replace(struct api *api, struct tool *tool, struct bytes revisio
         bool has_server = is_running(api, "status.containerStatuses", "quoin");
         if (bytes_equal(api_text(api, NULL, "metadata.labels.controller-revision-hash"), revision))
             does_update_run |= has_server;
-        else if (!has_server && !is_running(api, "status.initContainerStatuses", "restore"))
+        else if (!has_server && !is_running(api, "status.initContainerStatuses", "restore") &&
+                 !has_been_ready(api))
             buf_append(&stuck_versions[i], api_text(api, NULL, "metadata.resourceVersion"));
     }
     for (uint64_t i = 0; i < MEMBERS_MAX; i++) {
