@@ -131,7 +131,7 @@ endef
 $(call compile,$(BUILD))
 
 # Link-time optimisation would separate the assembler code of this file from its callers.
-$(BUILD)/src/exec/task/context.o: CFLAGS_ALL += -fno-lto
+$(BUILD)/src/base/os/context.o: CFLAGS_ALL += -fno-lto
 
 $(BUILD)/llhttp/%.o: /usr/share/llhttp/%.c $(BUILD)/flags
 	@mkdir -p $(@D)

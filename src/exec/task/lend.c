@@ -1,6 +1,7 @@
 #include "exec/task/lend.h"
 
 #include "base/os/crash.h"
+#include "base/os/fiber.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
 #include "exec/state/effects.h"
@@ -9,7 +10,6 @@
 #include "exec/state/open_entry.h"
 #include "exec/state/state.h"
 #include "exec/task/faults.h"
-#include "exec/task/fiber.h"
 #include "exec/task/outcome.h"
 #include "exec/task/suspend.h"
 #include "exec/task/task.h"

@@ -1,5 +1,6 @@
 #include "exec/task/suspend.h"
 
+#include "base/os/fiber.h"
 #include "base/util/mutants.h"
 #include "commands/core/call_run.h"
 #include "data/keyspace/cache_held.h"
@@ -10,7 +11,6 @@
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
 #include "exec/task/faults.h"
-#include "exec/task/fiber.h"
 #include "exec/task/task.h"
 
 bool task_has_changes(const struct task *task)

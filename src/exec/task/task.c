@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/os/fiber.h"
 #include "base/util/mem.h"
 #include "commands/core/call_run.h"
 #include "commands/lua/engine.h"
@@ -15,7 +16,6 @@
 #include "exec/state/open_entry.h"
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
-#include "exec/task/fiber.h"
 #include "exec/task/lend.h"
 #include "exec/task/offload.h"
 #include "exec/task/outcome.h"

@@ -5,8 +5,8 @@
  * The other files of this folder are the ways in which a task is suspended, undone or aborted. */
 #pragma once
 
+#include "base/os/fiber.h"
 #include "exec/state/state.h"
-#include "exec/task/fiber.h"
 #include "exec/task/large_requests.h"
 #include "exec/task/poison.h"
 

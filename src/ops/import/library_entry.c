@@ -1,7 +1,7 @@
 #include "ops/import/library_entry.h"
 
+#include "base/os/fiber.h"
 #include "commands/lua/library.h"
-#include "exec/task/fiber.h"
 
 /* Redis gives a library 500 ms. This is much more, so that no library of Redis fails here. */
 enum { TICKS_MAX = 50000 };

@@ -5,8 +5,8 @@
 
 #include "../../../utils/admin/wire.h"
 #include "../node/cluster.h"
+#include "base/os/fiber.h"
 #include "base/util/mem.h"
-#include "exec/task/fiber.h"
 #include "sim_disk.h"
 
 enum { FIRST_PORT = 7001 };

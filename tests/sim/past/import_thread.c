@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "../node/cluster.h"
+#include "base/os/fiber.h"
 #include "base/os/worker.h"
-#include "exec/task/fiber.h"
 #include "ops/import/mailbox.h"
 #include "ops/import/upstream.h"
 

@@ -9,9 +9,9 @@
 #include <cmocka.h>
 #include <openssl/evp.h>
 
+#include "base/os/fiber.h"
 #include "base/util/buf.h"
 #include "base/util/mem.h"
-#include "exec/task/fiber.h"
 #include "commands/lua/engine.h"
 #include "commands/lua/library.h"
 

@@ -1,4 +1,4 @@
-#include "exec/task/context.h"
+#include "base/os/context.h"
 
 #include <stdint.h>
 

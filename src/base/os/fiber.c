@@ -1,12 +1,12 @@
-#include "exec/task/fiber.h"
+#include "base/os/fiber.h"
 
 #include <stdint.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/os/context.h"
 #include "base/util/assert.h"
 #include "base/util/mem.h"
-#include "exec/task/context.h"
 
 #if defined(__SANITIZE_ADDRESS__)
 #define FIBER_ASAN 1

@@ -6,9 +6,9 @@
 
 #include <cmocka.h>
 
+#include "base/os/fiber.h"
 #include "base/util/buf.h"
 #include "base/util/mem.h"
-#include "exec/task/fiber.h"
 
 struct task {
     struct fiber_pool *pool;

@@ -2,8 +2,8 @@
  * context.c and the tests with CONTEXT_PORTABLE set. */
 #define CONTEXT_PORTABLE 1
 
-#include "exec/task/context.c"
+#include "base/os/context.c"
 
-#include "exec/task/fiber.c"
+#include "base/os/fiber.c"
 
 #include "fiber_test.c"
