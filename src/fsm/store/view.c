@@ -338,3 +338,32 @@ void store_view_end_job(struct store_view *view)
 {
     (void)store_export_finish_read(&view->export);
 }
+
+void store_view_sort(struct store_view *view)
+{
+    ASSERT(view->export.is_reading);
+    (void)get_layer(view, NEWEST);
+}
+
+enum row_step store_view_find(struct store_view *view, struct bytes key, struct buf *value)
+{
+    struct store_export *export = &view->export;
+    struct tree_item item;
+    bool is_found = false;
+    ASSERT(export->is_reading);
+    buf_clear(value);
+    if (export->err != STORE_OK)
+        return ROW_STEP_FAILED;
+    for (int i = 0; i < BUFFERED_LAYERS; i++) {
+        const struct tree *rows = get_layer(view, i);
+        if (rows != NULL && tree_find(rows, key, &item)) {
+            buf_append(value, item.value);
+            return item.flag ? ROW_STEP_END : ROW_STEP_ROW;
+        }
+    }
+    export->err = store_err_from_kv(
+        export->kv->ops->get(export->kv, export->snapshot, key, value, &is_found, &export->error));
+    if (export->err == STORE_OK)
+        export->err = store_check_row_sizes(key, buf_bytes(value), &export->error);
+    return export->err != STORE_OK ? ROW_STEP_FAILED : is_found ? ROW_STEP_ROW : ROW_STEP_END;
+}

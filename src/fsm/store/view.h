@@ -11,7 +11,8 @@
  *   new -> (begin_job -> read, pause -> end_job)* -> free
  *
  * Between two jobs, a view does not prevent LevelDB from being closed. It is then aborted like an
- * export (export.h). All functions except store_view_pause run on the loop and do not block. */
+ * export (export.h). Unless they are a part of a job, functions run on the loop and do not block.
+ */
 #pragma once
 
 #include "base/codec/row_source.h"
@@ -44,3 +45,12 @@ const char *store_view_error(struct store_view *view);
 void store_view_begin_job(struct store_view *view);
 void store_view_pause(struct store_view *view);
 void store_view_end_job(struct store_view *view);
+
+/* In a job: sorts the buffered rows, unless a read has already done so. O(n log n) for the rows of
+ * the active row buffer. */
+void store_view_sort(struct store_view *view);
+
+/* In a job: like row_source_find, but replaces `value`, and is fast for any key. A cursor steps
+ * over all newer rows of LevelDB that lie before its next row. */
+MUST_USE enum row_step store_view_find(struct store_view *view, struct bytes key,
+                                       struct buf *value);
