@@ -1,5 +1,5 @@
 /* Makes the page index of a value that has only element rows, from slices of rows, with a few
- * kilobytes of memory. The value must not change meanwhile. Any thread may use a builder.
+ * kilobytes of memory. All slices must show one state of the value. Any thread may use a builder.
  *
  * There is one *pass* for each order. The first pass reads the element rows, and also writes the
  * rows of the derived orders, unsorted. Each further pass reads the rows of one derived order,
@@ -34,3 +34,8 @@ MUST_USE bool paged_builder_end_pass(struct paged_builder *builder, struct buf *
 
 /* Frees the builder after its last pass, and returns the value as paged_decode does. */
 struct paged *paged_builder_finish(struct paged_builder *builder);
+
+/* Changes such an index for puts and deletes of element rows that are already in the log, and
+ * appends the changed rows of its further orders to `out`. Like paged_put, this is a part of a
+ * command, whose pager must read the element rows without these changes. Damaged rows fail it. */
+void paged_catch_up(struct paged *paged, struct bytes changes, struct buf *out);

@@ -1,6 +1,8 @@
-/* paged_put and paged_delete: change an element row, and keep the derived orders and the directory
- * in step with it. If a fault fails in between, the orders contradict each other, and the pager
- * drops the value. */
+/* paged_put, paged_delete and paged_catch_up: change an element row, and keep the derived orders
+ * and the directory in step with it. If a fault fails in between, the orders contradict each other,
+ * and the pager drops the value. */
+#include "base/codec/row_key.h"
+#include "data/paged/builder.h"
 #include "data/paged/derived.h"
 #include "data/paged/index_rows.h"
 #include "data/paged/page_tree.h"
@@ -83,25 +85,22 @@ static bool derive_rows(const struct paged *paged, const struct descent *path,
            (element == NULL || derived_compute(&follow_up->after, type, *element));
 }
 
-/* Puts the element row at the position of the path, or deletes the row there if it is NULL. */
+/* Puts the element row at the position of the path, or deletes the row there if it is NULL. Writes
+ * only rows of the index to the edit. */
 static void change_element(struct paged *paged, struct edit *edit, struct descent *path,
                            const struct paged_row *element)
 {
-    ASSERT(edit->rows == NULL || edit->value->object_id == paged->object_id);
     struct follow_up follow_up;
     derived_init(&follow_up.before, paged->type);
     derived_init(&follow_up.after, paged->type);
     follow_up.moves = (struct buf){0};
     struct buf *moves = paged->type->is_scanned ? &follow_up.moves : NULL;
-    if (!derive_rows(paged, path, element, &follow_up)) {
+    if (!derive_rows(paged, path, element, &follow_up))
         paged_report_damage(paged);
-    } else if (element != NULL) {
-        edit_put_row(edit, element->key, element->value);
+    else if (element != NULL)
         page_tree_put(paged, path, *element, moves);
-    } else {
-        edit_delete_row(edit, leaf_row(descent_leaf(path), path->at).key);
+    else
         page_tree_remove(paged, path, moves);
-    }
     if (paged->tree_count == 1)
         return;
     for (int order = 1; order < paged->type->order_count; order++)
@@ -118,7 +117,9 @@ bool paged_put(struct paged *paged, struct edit *edit, struct paged_row element)
     if (!page_tree_find(paged, PAGED_ELEMENTS, element.key, &path))
         return false;
     ASSERT(element.key.size <= PAGED_KEY_MAX);
+    ASSERT(edit->rows == NULL || edit->value->object_id == paged->object_id);
     bool is_new = !path.is_found;
+    edit_put_row(edit, element.key, element.value);
     change_element(paged, edit, &path, &element);
     return is_new && !is_failed(paged);
 }
@@ -128,8 +129,40 @@ bool paged_delete(struct paged *paged, struct edit *edit, struct bytes key)
     struct descent path;
     if (!page_tree_find(paged, PAGED_ELEMENTS, key, &path) || !path.is_found)
         return false;
+    ASSERT(edit->rows == NULL || edit->value->object_id == paged->object_id);
+    edit_delete_row(edit, key);
     change_element(paged, edit, &path, NULL);
     if (paged->pager != NULL)
         paged->pager->deleted_count++;
     return !is_failed(paged);
+}
+
+static struct paged_row element_of(const struct row *row)
+{
+    ASSERT(row->key.size >= ROW_KEY_E_SIZE);
+    return (struct paged_row){
+        bytes_of(row->key.data + ROW_KEY_E_SIZE, row->key.size - ROW_KEY_E_SIZE), row->value};
+}
+
+void paged_catch_up(struct paged *paged, struct bytes changes, struct buf *out)
+{
+    struct edit edit = {.rows = out};
+    struct descent path;
+    struct row row;
+    for (struct bytes rest = changes; rows_next(&rest, &row) == ROWS_OK;) {
+        if (row.op == ROW_DELETE)
+            paged_expect_delete(paged, element_of(&row).key);
+        else if (paged_type_accepts(paged->type, PAGED_ELEMENTS, element_of(&row)))
+            paged_expect_put(paged, element_of(&row));
+        else
+            paged_report_damage(paged);
+    }
+    paged_await_expected(paged);
+    while (rows_next(&changes, &row) == ROWS_OK) {
+        struct paged_row element = element_of(&row);
+        if (!page_tree_find(paged, PAGED_ELEMENTS, element.key, &path))
+            return;
+        if (row.op != ROW_DELETE || path.is_found)
+            change_element(paged, &edit, &path, row.op == ROW_DELETE ? NULL : &element);
+    }
 }
