@@ -220,6 +220,7 @@ static void apply_entries(struct exec_shard *es)
         is_done = !budget_should_mirror_later(es) && large_entry_add_new_keys(es, entry);
         if (!is_done)
             break;
+        paging_record_entry(es, entry);
         shard_apply(es->shard, entry, now_ms);
         has_foreign |= !shard_has_executed(es->shard, entry);
         apply_entry(es, entry);
@@ -312,9 +313,10 @@ bool exec_has_work(const struct exec *exec)
            txn_wire_has_input(exec->txn_wire);
 }
 
-bool exec_resumes_task_next_turn(const struct exec *exec)
+bool exec_needs_turn_soon(const struct exec *exec)
 {
-    return !list_is_empty(&exec->queues.next_turn) || coordinators_have_delays(exec->coordinators);
+    return !list_is_empty(&exec->queues.next_turn) ||
+           coordinators_have_delays(exec->coordinators) || paging_has_delays(exec);
 }
 
 bool exec_wants_flush(const struct exec *exec)

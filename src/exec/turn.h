@@ -26,9 +26,9 @@ bool exec_has_work(const struct exec *exec);
 /* Returns whether everything is applied and no task or load is active. */
 bool exec_is_idle(const struct exec *exec);
 
-/* Returns whether a suspended task continues in the next turn. The loop may then sleep only
- * briefly. */
-bool exec_resumes_task_next_turn(const struct exec *exec);
+/* Returns whether a suspended task continues in the next turn, or a request waits for a short time.
+ * The loop may then sleep only briefly. */
+bool exec_needs_turn_soon(const struct exec *exec);
 /* Returns whether DEBUG RELOAD waits for a flush, which must start at once. */
 bool exec_wants_flush(const struct exec *exec);
 

@@ -44,7 +44,7 @@ static void finish_commands(struct node *node)
     for (int round = 0; round < ROUNDS_MAX && real_time_us(node) < end_us; round++) {
         idle_rounds = workers_job_count(&node->workers) > 0 ? 0 : idle_rounds + 1;
         take_back_jobs(node);
-        bool has_work = exec_has_work(node->exec) || exec_resumes_task_next_turn(node->exec);
+        bool has_work = exec_has_work(node->exec) || exec_needs_turn_soon(node->exec);
         if (workers_job_count(&node->workers) == 0 && (!has_work || idle_rounds >= IDLE_ROUNDS_MAX))
             return;
         exec_begin_turn(node->exec, node->now);

@@ -54,7 +54,7 @@ static int64_t max_sleep_us(struct node *node)
     ASSERT(wait >= 0 && wait <= WAIT_MAX_US);
     /* No event wakes the loop when a snapshot transfer ends or a suspended task may continue. */
     bool is_short = stopping_phase(node->stopping) != STOPPING_NOT_YET || node->holds_requests ||
-                    exec_resumes_task_next_turn(node->exec);
+                    exec_needs_turn_soon(node->exec);
     return is_short && wait > WAIT_SHORT_US ? WAIT_SHORT_US : wait;
 }
 

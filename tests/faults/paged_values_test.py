@@ -149,6 +149,42 @@ def test_values_stay_readable_while_they_are_converted_for_a_lowered_maxmemory()
         check_memory(server)
 
 
+def write_round(client, number):
+    """Replaces the element with this number by a new one, in each value."""
+    new = COUNT + number
+    replies = client.pipeline(
+        ("LPOP", "list"), ("RPUSH", "list", element(new)),
+        ("HDEL", "hash", number), ("HSET", "hash", new, element(new)),
+        ("SREM", "set", element(number)), ("SADD", "set", element(new)),
+        ("ZREM", "zset", element(number)), ("ZADD", "zset", -new, element(new)),
+        ("XDEL", "stream", f"{number + 1}-0"), ("XADD", "stream", f"{new + 1}-0", "f", "new"))
+    same(replies, [element(number), COUNT, 1, 1, 1, 1, 1, 1, 1, b"%d-0" % (new + 1)])
+
+
+@pytest.mark.parametrize("memory_only", ["no", "yes"])
+def test_values_are_written_while_they_are_converted(memory_only):
+    with Server(maxmemory=8 << 30, appendfsync="no", flush_bytes=MIB,
+                memory_only=memory_only) as server, server.client(timeout=PATIENCE) as client:
+        fill(server)
+        same(client("CONFIG", "SET", "paged-value-min", MIB // 4), b"OK")
+        rounds = 0
+        while count(server, "page_index_builds") < len(KEYS):
+            for _ in range(10):
+                write_round(client, rounds)
+                rounds += 1
+        write_round(client, rounds)
+        expected = [element(number) for number in range(rounds + 1, rounds + 1 + COUNT)]
+        for at in range(0, COUNT, 1000):
+            part, last = expected[at:at + 1000], at + 999
+            same(client("LRANGE", "list", at, last), part)
+            same(client("ZREVRANGE", "zset", at, last), part)
+            same(client("HMGET", "hash", *(int(name[:8]) for name in part)), part)
+            same(client("SMISMEMBER", "set", *part), [1] * 1000)
+            entries = client("XRANGE", "stream", rounds + 2 + at, "+", "COUNT", 1000)
+            same([entry[0] for entry in entries], [b"%d-0" % (int(name[:8]) + 1) for name in part])
+        same(count(server, "page_index_builds"), len(KEYS))
+
+
 @pytest.mark.first
 def test_replicas_new_members_and_new_leaders_read_pages():
     keys = ["list", "zset"]

@@ -4,6 +4,34 @@
 #include "data/keyspace/cache_unfinished.h"
 #include "data/registry/types.h"
 
+void cache_set_converted_value(struct object_cache *cache, uint64_t object_id)
+{
+    cache->pages->converted_id = cache->pages->frozen_id = object_id;
+    cache->pages->write_credit = 0;
+    cache->pages->has_converted_value_changed = false;
+}
+
+bool cache_add_write_credit(struct object_cache *cache, uint64_t size)
+{
+    struct cache_pages *pages = cache->pages;
+    pages->write_credit += (int64_t)size;
+    if (pages->write_credit <= 0 || pages->frozen_id == 0)
+        return false;
+    pages->frozen_id = 0;
+    return true;
+}
+
+void cache_limit_write_credit(struct object_cache *cache, uint32_t size)
+{
+    if (cache->pages->write_credit > size)
+        cache->pages->write_credit = size;
+}
+
+void cache_freeze_value(struct object_cache *cache)
+{
+    cache->pages->frozen_id = cache->pages->converted_id;
+}
+
 /* Replaces the value of an object by its head, or by a paged value if `paged` is not NULL. The
  * content stays the same, so no watch and no blocked request is notified. */
 static void replace_value(struct object_cache *cache, struct keyspace *keyspace,

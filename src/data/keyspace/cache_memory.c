@@ -159,9 +159,19 @@ static bool may_page_out_object(const struct object *object)
             paged_page_count(cache_paged_of(object)) <= PAGE_OUT_PAGES_MAX);
 }
 
+/* Without the value in memory, its writers would wait for the rest of its conversion. */
+static bool is_written_during_conversion(const struct cache_pages *pages,
+                                         const struct object *object)
+{
+    return pages->has_converted_value_changed && object->encoding == ENCODING_VALUE &&
+           ((const struct value *)object_tail_pointer(object))->object_id == pages->converted_id;
+}
+
 static bool must_convert_first(const struct object_cache *cache, const struct object *object)
 {
-    return cache->pages->keeps_unconverted && object->state == OBJECT_LOADED &&
+    return object->state == OBJECT_LOADED &&
+           (cache->pages->keeps_unconverted ||
+            is_written_during_conversion(cache->pages, object)) &&
            !object_is_paged(object) && cache_should_convert_object(cache, object) &&
            cache_needs_index_first(cache, object->type, object_value_size(object));
 }

@@ -41,8 +41,11 @@ struct cache_pages {
     struct edit *edit;     /* the edit in progress, which a page fault may suspend; NULL: none */
     struct paging_policy policy;
     struct candidates candidates;
-    /* Object id of the value that is being converted. 0: none, or its elements have changed. */
-    uint64_t frozen_id;
+    uint64_t converted_id; /* object id of the value that is being converted; 0: none */
+    uint64_t frozen_id;    /* the same while changes of this value should wait; else 0 */
+    /* The size of changes after which this value is frozen. One edit may exceed it by far. */
+    int64_t write_credit;
+    bool has_converted_value_changed; /* Each edit of the value sets this field. */
     /* Values that need an index first are not paged out, but become candidates. */
     bool keeps_unconverted;
 };
@@ -127,11 +130,24 @@ bool cache_should_convert_object(const struct object_cache *cache, const struct 
 void cache_offer_for_conversion(struct object_cache *cache, const struct keyspace *keyspace,
                                 const struct object *object);
 
-/* Sets pages->frozen_id, which the next change of an element of this value clears. */
-static inline void cache_freeze_value(struct object_cache *cache, uint64_t object_id)
+/* Returns the memory that a conversion needs to remember `count` rows of together `size` bytes. */
+static inline uint64_t cache_size_of_changes(size_t size, uint64_t count)
 {
-    cache->pages->frozen_id = object_id;
+    enum { TREE_ITEM_SIZE = 48 };
+    return size + count * TREE_ITEM_SIZE;
 }
+
+/* Begins the conversion of a value, which is frozen until it gets credit. 0 ends the conversion. */
+void cache_set_converted_value(struct object_cache *cache, uint64_t object_id);
+
+/* Adds to pages->write_credit. Returns true if the value was frozen until now. */
+bool cache_add_write_credit(struct object_cache *cache, uint64_t size);
+
+/* Lowers pages->write_credit to at most this size, which is not 0. */
+void cache_limit_write_credit(struct object_cache *cache, uint32_t size);
+
+/* Freezes the converted value until the next cache_add_write_credit. */
+void cache_freeze_value(struct object_cache *cache);
 
 static inline bool cache_has_frozen_value(const struct object_cache *cache)
 {

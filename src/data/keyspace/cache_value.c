@@ -131,6 +131,17 @@ static void store_edited_value(struct keyspace *keyspace, const struct edit *edi
         cache_measure_paged_value(keyspace, edit->value);
 }
 
+/* For an edit that has changed the value that is being converted. */
+static void charge_write_credit(struct object_cache *cache, const struct edit *edit)
+{
+    struct cache_pages *pages = cache->pages;
+    pages->has_converted_value_changed = true;
+    pages->write_credit -=
+        (int64_t)cache_size_of_changes(cache->open_rows.size - edit->rows_before, edit->row_count);
+    if (pages->write_credit <= 0)
+        pages->frozen_id = pages->converted_id;
+}
+
 struct object *cache_edit_end(struct object_cache *cache, struct keyspace *keyspace, uint64_t order,
                               struct bytes key, struct object *object, struct edit *edit,
                               bool has_changed)
@@ -152,8 +163,8 @@ struct object *cache_edit_end(struct object_cache *cache, struct keyspace *keysp
     store_edited_value(keyspace, edit);
     if (!has_changed)
         return object;
-    if (value->object_id == cache->pages->frozen_id)
-        cache_freeze_value(cache, 0);
+    if (value->object_id != 0 && value->object_id == cache->pages->converted_id)
+        charge_write_credit(cache, edit);
     object = cache_record_change(cache, keyspace, object, edit->due_before_ms, edit->signals);
     cache->open_size +=
         leaves_key_row(edit) ? value_rows_size(value) : estimate_change_size(cache, edit);

@@ -134,6 +134,18 @@ void loader_limit_conversion_wait(struct exec_shard *es)
     loader_end_conversion_wait(es);
 }
 
+void loader_interrupt_conversion_wait(struct exec_shard *es)
+{
+    struct list *at, *after;
+    if (loads_of(es)->conversion == NULL)
+        return;
+    LIST_FOR_EACH(at, after, &loads_of(es)->conversion->waiters) {
+        struct request *request = CONTAINER_OF(at, struct load_waiter, in_load)->request;
+        request->wait.load_rounds -= request->wait.load_rounds > 0;
+    }
+    loader_end_conversion_wait(es);
+}
+
 /* Ends the connection between the load and its object or page. Called when it is loaded or has left
  * memory. */
 static void detach_object(struct load *load)

@@ -153,6 +153,10 @@ bool loader_request_index(struct exec_shard *es, const struct keyspace *keyspace
 struct load *loader_await_conversion(struct exec_shard *es);
 void loader_end_conversion_wait(struct exec_shard *es);
 
+/* Ends this load in the middle of a conversion. The wait does not count in wait.load_rounds,
+ * because a request that needs the index may be woken very often. */
+void loader_interrupt_conversion_wait(struct exec_shard *es);
+
 /* Ends the wait of the requests that have waited for conversions for CONVERSION_WAIT_US, and sets
  * their wait.is_conversion_late. To be called in each turn. */
 void loader_limit_conversion_wait(struct exec_shard *es);

@@ -28,6 +28,7 @@ struct shard_paging {
 
 struct paging {
     uint32_t shard_count;
+    bool has_delays; /* at the last paging_continue */
     struct shard_paging shards[];
 };
 
@@ -112,6 +113,7 @@ static struct paging_policy choose_policy(const struct exec *exec, bool is_stopp
 void paging_continue(struct exec *exec, bool is_stopping)
 {
     const struct paging_policy common = choose_policy(exec, is_stopping);
+    exec->paging->has_delays = false;
     EXEC_FOR_EACH_ACTIVE(exec, es) {
         if (exec_is_lent(es))
             continue;
@@ -121,6 +123,7 @@ void paging_continue(struct exec *exec, bool is_stopping)
         policy.refused_id = conversion_refused_id(&paging_of(es)->conversion);
         cache_set_paging_policy(es->cache, &policy);
         conversion_continue(&paging_of(es)->conversion);
+        exec->paging->has_delays |= conversion_may_use_reserve(&paging_of(es)->conversion);
         loader_limit_conversion_wait(es);
         paging_search_continue(&paging_of(es)->search);
     }
@@ -134,6 +137,16 @@ bool paging_has_conversion_work(const struct exec_shard *es)
 void paging_continue_conversion(struct exec_shard *es)
 {
     conversion_continue(&paging_of(es)->conversion);
+}
+
+bool paging_has_delays(const struct exec *exec)
+{
+    return exec->paging->has_delays;
+}
+
+void paging_record_entry(struct exec_shard *es, const struct entry *entry)
+{
+    conversion_record_entry(&paging_of(es)->conversion, entry);
 }
 
 /* ---- requests that wait ---- */
@@ -171,8 +184,11 @@ static bool batch_names_key(struct bytes data, struct bytes key)
 bool paging_would_disturb_conversion(const struct exec_shard *es, const struct request *request)
 {
     const struct conversion *conversion = &paging_of(es)->conversion;
-    if (!request_may_write(request) && !conversion->has_expiring_elements)
+    if ((!request_may_write(request) && !conversion->has_expiring_elements) ||
+        conversion_admits_request(conversion, request))
         return false;
+    if (conversion_stops_scripts(conversion) && request_runs_scripts(request))
+        return true;
     if (request->queue == NULL && strcmp(request->command->name, UPSTREAM_REQUEST) == 0)
         return batch_names_key(request->argv[2], buf_bytes(&conversion->key.name));
     const struct queued only = {request->command, request->argv, request->argc};

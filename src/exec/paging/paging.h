@@ -17,7 +17,13 @@ bool paging_has_conversion_work(const struct exec_shard *es);
  * the next task may hold the shard again before the turn ends. */
 void paging_continue_conversion(struct exec_shard *es);
 
-/* Returns whether the request would change the elements of the value that is being converted. It
+/* Returns whether writers of a converted value may get credit soon without any event. */
+bool paging_has_delays(const struct exec *exec);
+
+/* To be called immediately before each entry is applied. */
+void paging_record_entry(struct exec_shard *es, const struct entry *entry);
+
+/* Returns whether the request would change the elements of the frozen value, and must wait. It
  * must then join loader_await_conversion. REQUIRES: cache_has_frozen_value. */
 bool paging_would_disturb_conversion(const struct exec_shard *es, const struct request *request);
 

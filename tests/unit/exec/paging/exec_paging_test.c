@@ -439,18 +439,16 @@ static struct fixture *new_fixture_with_conversion(void)
     return f;
 }
 
-static void only_changes_of_its_elements_wait_for_a_conversion(void **state)
+static void a_conversion_keeps_the_changes_of_its_key_and_notifies_no_watch(void **state)
 {
     (void)state;
     struct fixture *f = new_fixture_with_conversion();
-    box_watch(&f->box, &f->c, "z");
-    send(f, &f->a, "ZADD z 100 new");
-    assert_string_equal(call(f, &f->b, "ZCOUNT z 0 100"), ":60\r\n");
-    assert_string_equal(call(f, &f->b, "ZADD other 1 a"), ":1\r\n");
-    assert_false(f->a.is_done || f->c.watches.is_dirty);
+    assert_string_equal(call(f, &f->a, "ZADD z 100 new"), ":1\r\n");
     assert_string_equal(call(f, &f->b, "EXPIRE z 1000"), ":1\r\n");
+    box_watch(&f->box, &f->c, "z");
     f->box.holds_readers = false;
-    box_wait(&f->box, &f->a);
+    box_turns(&f->box, SETTLE_TURNS);
+    assert_false(f->c.watches.is_dirty);
     assert_int_equal(counters_get(f->box.exec).index_builds, 1);
     assert_string_equal(call(f, &f->b, "ZRANK z new"), ":60\r\n");
     assert_string_equal(call(f, &f->b, "PERSIST z"), ":1\r\n");
@@ -461,6 +459,12 @@ static void the_wait_for_a_conversion_has_a_limit(void **state)
 {
     (void)state;
     struct fixture *f = new_fixture_with_conversion();
+    f->box.limits.entry_size_max = 8 << 20;
+    exec_set_limits(f->box.exec, f->box.limits);
+    struct buf large = {0}; /* exceeds the credit of the writers, and its reserve */
+    buf_printf(&large, "ZADD z 0 %0*d%c", 6 << 20, 0, 0);
+    call(f, &f->a, (const char *)large.data);
+    buf_free(&large);
     send(f, &f->a, "ZADD z 100 early");
     for (int half = 0; half < 2; half++) {
         assert_false(f->a.is_done);
@@ -477,7 +481,7 @@ static void the_wait_for_a_conversion_has_a_limit(void **state)
     assert_false(f->b.is_done);
     f->box.holds_readers = false;
     box_wait(&f->box, &f->b);
-    assert_string_equal(call(f, &f->b, "ZRANGE z 60 -1"), "*1\r\n$4\r\nlate\r\n");
+    assert_string_equal(call(f, &f->b, "ZRANGE z 61 -1"), "*1\r\n$4\r\nlate\r\n");
     fixture_free(f);
 }
 
@@ -603,7 +607,7 @@ int main(void)
         cmocka_unit_test(pages_leave_memory_while_their_value_has_unapplied_changes),
         cmocka_unit_test(expired_fields_of_a_paged_hash_are_deleted_without_a_request),
         cmocka_unit_test(a_replica_reads_pages_and_hides_expired_fields),
-        cmocka_unit_test(only_changes_of_its_elements_wait_for_a_conversion),
+        cmocka_unit_test(a_conversion_keeps_the_changes_of_its_key_and_notifies_no_watch),
         cmocka_unit_test(the_wait_for_a_conversion_has_a_limit),
         cmocka_unit_test(an_interrupted_conversion_leaves_no_rows),
         cmocka_unit_test(values_are_converted_in_the_background_when_the_limit_has_fallen),

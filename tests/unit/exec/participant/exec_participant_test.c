@@ -116,6 +116,63 @@ static void the_first_shard_commits_a_key_that_was_created_and_deleted(void **st
     assert_string_equal(call(p->f, &p->f->a, "DBSIZE"), ":1\r\n");
 }
 
+/* Returns an attempt that has changed a sorted set, whose conversion now waits for it. */
+static struct attempt *change_converted_value(struct participant_box *p)
+{
+    p->f->box.limits.paged_size_min = 1000;
+    exec_set_limits(p->f->box.exec, p->f->box.limits);
+    p->f->box.holds_readers = true;
+    box_turn(&p->f->box);
+    struct buf line = {0};
+    buf_printf(&line, "ZADD {a}z 1 %01000d 2 old%c", 0, 0);
+    call(p->f, &p->f->a, (const char *)line.data);
+    buf_free(&line);
+    box_turns(&p->f->box, 10);
+    struct attempt *attempt = begin_attempt(p, 0);
+    assert_string_equal(step(p, attempt, OTHER, "ZADD {a}z 3 new"), ":1\r\n");
+    p->f->box.holds_readers = false;
+    box_turns(&p->f->box, 20);
+    assert_true(cache_has_frozen_value(cache_of(p, OTHER)));
+    return attempt;
+}
+
+static void a_conversion_waits_for_a_participant_and_gets_its_changes(void **state)
+{
+    struct participant_box *p = *state;
+    struct attempt *attempt = change_converted_value(p);
+    uint64_t index_id = cache_of(p, OTHER)->unfinished.ids[0];
+    assert_string_equal(step(p, attempt, OTHER, "ZREM {a}z old"), ":1\r\n");
+    assert_int_equal(prepare(p, attempt), TXN_OK);
+    box_turns(&p->f->box, 20);
+    assert_int_equal(counters_get(p->f->box.exec).index_builds, 0);
+    assert_int_equal(cache_of(p, OTHER)->unfinished.ids[0], index_id);
+    decide(p, attempt);
+    settle(p);
+    assert_int_equal(counters_get(p->f->box.exec).index_builds, 1);
+    assert_string_equal(call(p->f, &p->f->a, "ZRANGE {a}z 1 -1"), "*1\r\n" NEW);
+}
+
+static void a_conversion_does_not_get_the_changes_of_an_aborted_participant(void **state)
+{
+    struct participant_box *p = *state;
+    abort_attempt(p, change_converted_value(p));
+    settle(p);
+    assert_string_equal(call(p->f, &p->f->a, "ZRANGE {a}z 1 -1"), "*1\r\n" OLD);
+    assert_int_equal(counters_get(p->f->box.exec).index_builds, 1);
+}
+
+static void a_conversion_does_not_wait_long_for_a_participant(void **state)
+{
+    struct participant_box *p = *state;
+    struct attempt *attempt = change_converted_value(p);
+    assert_int_equal(prepare(p, attempt), TXN_OK);
+    box_turns(&p->f->box, 900); /* milliseconds */
+    assert_true(cache_has_frozen_value(cache_of(p, OTHER)));
+    box_turns(&p->f->box, 200);
+    assert_false(cache_has_frozen_value(cache_of(p, OTHER)));
+    assert_int_equal(cache_of(p, OTHER)->unfinished.count, 0);
+}
+
 static void the_changed_pages_of_a_prepared_participant_stay_in_memory(void **state)
 {
     struct participant_box *p = *state;
@@ -770,6 +827,9 @@ int main(void)
         TEST(a_commit_leaves_no_row_of_the_transaction),
         TEST(a_step_writes_no_entry_and_changes_no_count),
         TEST(the_first_shard_commits_a_key_that_was_created_and_deleted),
+        TEST(a_conversion_waits_for_a_participant_and_gets_its_changes),
+        TEST(a_conversion_does_not_get_the_changes_of_an_aborted_participant),
+        TEST(a_conversion_does_not_wait_long_for_a_participant),
         TEST(the_changed_pages_of_a_prepared_participant_stay_in_memory),
         TEST(counting_keys_waits_for_a_prepared_participant),
         TEST(the_vote_waits_for_the_commit_of_the_row),

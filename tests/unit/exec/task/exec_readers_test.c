@@ -47,7 +47,7 @@ static void a_walk_over_all_keys_waits_for_a_place(void **state)
     send(f, &f->b, "KEYS k*");
     box_turns(&f->box, 5);
     assert_false(f->b.is_done);
-    assert_true(exec_resumes_task_next_turn(f->box.exec));
+    assert_true(exec_needs_turn_soon(f->box.exec));
     let_go(f);
     box_wait(&f->box, &f->b);
     assert_memory_equal(box_reply(&f->b), "*200\r\n", 6);
