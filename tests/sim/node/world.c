@@ -612,6 +612,20 @@ static void cut_power(struct world *world)
         world_cut_power_within(world, 60);
 }
 
+/* Values lose and regain their page indexes, so that many writes meet a conversion. */
+static void alternate_paging(struct world *world)
+{
+    enum { PERIOD_TURNS = 100 };
+#ifdef NODE_MUTANTS
+    if (node_mutant_planted != NODE_MUTANT_none)
+        return;
+#endif
+    if (!draws_paging(world->seed) || world->seed % 2 == 0 || world->turns % PERIOD_TURNS != 0)
+        return;
+    world->config.paged_value_min = world->turns / PERIOD_TURNS % 3 == 2 ? 1 << 30 : 1;
+    node_apply_config(world->node);
+}
+
 static uint64_t draw_step(struct world *world)
 {
     uint64_t step = prng_below(&world->prng, world->options.turn_us_max) + 1;
@@ -632,6 +646,7 @@ bool world_turn_after(struct world *world, uint64_t step_us)
         fail_kv(world);
         fail_disk(world);
         cut_power(world);
+        alternate_paging(world);
     }
     run_jobs(world);
     advance_clocks(world, step_us > 0 ? step_us : draw_step(world));
