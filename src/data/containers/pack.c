@@ -12,7 +12,6 @@
 
 #include "base/util/endian.h"
 #include "base/util/hash.h"
-#include "base/util/hash.h"
 #include "base/util/mem.h"
 #include "base/util/number.h"
 
@@ -86,7 +85,7 @@ static uint32_t int_width(int64_t value)
 
 /* A head is filled in place. Returning it would read single bytes as one word just after they were
  * written, which stalls the processor. */
-static void encode_int_head(int64_t value, struct head *head)
+static inline void encode_int_head(int64_t value, struct head *head)
 {
     if (value >= 0 && value < INT_12_FROM) {
         head->bytes[0] = (uint8_t)value;
@@ -119,7 +118,7 @@ static void encode_string_head(uint32_t size, struct head *head)
 
 /* Encodes the head of an entry that contains `text`. Returns the bytes that follow the head: the
  * text itself, or nothing if the entry is stored as an integer. */
-static struct bytes encode_head(struct bytes text, struct head *head)
+static inline struct bytes encode_head(struct bytes text, struct head *head)
 {
     int64_t value;
     ASSERT(text.size <= PACK_ENTRY_MAX);
@@ -562,6 +561,14 @@ void pack_bytes_append(struct buf *bytes, struct bytes text)
     put_entry(buf_extend(bytes, encoded_size(&head, data)), &head, data);
 }
 
+void pack_bytes_append_integer(struct buf *bytes, int64_t value)
+{
+    struct head head;
+    struct bytes data = bytes_of(NULL, 0);
+    encode_int_head(value, &head);
+    put_entry(buf_extend(bytes, encoded_size(&head, data)), &head, data);
+}
+
 struct bytes pack_bytes_take(struct bytes *bytes, char *scratch)
 {
     struct entry entry = {0};
@@ -574,8 +581,12 @@ struct bytes pack_bytes_take(struct bytes *bytes, char *scratch)
 
 struct pack *pack_from_bytes(struct bytes bytes, uint32_t count)
 {
-    if (!pack_bytes_are_valid(bytes, count))
-        return NULL;
+    return pack_bytes_are_valid(bytes, count) ? pack_from_valid_bytes(bytes, count) : NULL;
+}
+
+struct pack *pack_from_valid_bytes(struct bytes bytes, uint32_t count)
+{
+    ASSERT(bytes.size <= PACK_SIZE_MAX);
     struct pack *pack = mem_alloc(allocation_size(bytes.size));
     pack->size = (uint32_t)bytes.size;
     pack->count = count;
@@ -584,20 +595,23 @@ struct pack *pack_from_bytes(struct bytes bytes, uint32_t count)
     return pack;
 }
 
-/* A Bloom filter saves nearly all searches. */
+/* A Bloom filter saves nearly all searches. It has the encoded entries, because equal texts have
+ * equal encodings. */
 bool pack_has_distinct_entries(const struct pack *pack, uint32_t skip)
 {
     uint64_t filter[128] = {0};
     char scratch[PACK_INT_TEXT_MAX];
-    for (pack_position at = pack_first(pack); at != PACK_END;) {
-        struct bytes text = pack_get(pack, at, scratch);
-        uint64_t hash = hash_bytes(text, 0), *word = &filter[(hash >> 12) % COUNT_OF(filter)];
+    for (pack_position at = 0; at < pack->size;) {
+        uint32_t size = entry_at(pack, at).size;
+        uint64_t hash = hash_bytes(bytes_of(pack->data + at, size), 0);
+        uint64_t *word = &filter[(hash >> 12) % COUNT_OF(filter)];
         uint64_t bits = (uint64_t)1 << (hash & 63) | (uint64_t)1 << (hash >> 6 & 63);
-        if ((*word & bits) == bits && pack_find(pack, pack_first(pack), text, skip) != at)
+        if ((*word & bits) == bits && pack_find(pack, 0, pack_get(pack, at, scratch), skip) != at)
             return false;
         *word |= bits;
-        for (uint32_t i = 0; i <= skip && at != PACK_END; i++)
-            at = pack_next(pack, at);
+        at += size;
+        for (uint32_t i = 0; i < skip && at < pack->size; i++)
+            at += entry_at(pack, at).size;
     }
     return true;
 }

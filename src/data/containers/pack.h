@@ -95,6 +95,9 @@ MUST_USE struct pack *pack_split(struct pack **pack, pack_position at);
  * `count` entries. The count is not part of the bytes. */
 struct bytes pack_bytes(const struct pack *pack);
 MUST_USE struct pack *pack_from_bytes(struct bytes bytes, uint32_t count);
+/* Like pack_from_bytes without the check, for bytes that the caller has built with the functions
+ * below. This is much faster than to append to a pack, which is moved as it grows. */
+MUST_USE struct pack *pack_from_valid_bytes(struct bytes bytes, uint32_t count);
 
 /* These functions use such bytes in place. pack_bytes_are_valid is the check of pack_from_bytes.
  * pack_bytes_take removes the first entry from valid bytes, and returns it like pack_get.
@@ -102,3 +105,4 @@ MUST_USE struct pack *pack_from_bytes(struct bytes bytes, uint32_t count);
 MUST_USE bool pack_bytes_are_valid(struct bytes bytes, uint32_t count);
 struct bytes pack_bytes_take(struct bytes *bytes, char *scratch);
 void pack_bytes_append(struct buf *bytes, struct bytes text);
+void pack_bytes_append_integer(struct buf *bytes, int64_t value);

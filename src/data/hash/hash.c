@@ -307,19 +307,35 @@ static int64_t earliest_expiry_ms(const struct value *value)
 
 /* ---- conversion between forms ---- */
 
-static void convert_to_table(struct hash *hash, const struct type_env *env)
+/* Returns a table with the fields of a packed hash, or NULL if a field occurs twice. */
+static struct hash_table *copy_to_table(const struct hash *hash, const struct type_env *env)
 {
     struct hash_table *table = mem_zero(sizeof(*table));
     table->elements = elements_new(env->hash_seed);
     struct hash_item item;
     for (struct hash_walk walk = hash_walk_begin(&hash->value); hash_next(&walk, &item);) {
         struct element *element = element_new(item.field, item.value, item.expire_ms);
-        elements_insert(table->elements, element);
+        if (!elements_add(table->elements, element)) {
+            element_free(element);
+            free_table(table);
+            return NULL;
+        }
         add_to_expiry_heap(table, element);
     }
+    return table;
+}
+
+static void replace_pack_by_table(struct hash *hash, struct hash_table *table)
+{
+    ASSERT(table != NULL);
     pack_free(hash->pack);
     hash->table = table;
     hash->value.form = FORM_TABLE;
+}
+
+static void convert_to_table(struct hash *hash, const struct type_env *env)
+{
+    replace_pack_by_table(hash, copy_to_table(hash, env));
 }
 
 static void convert_to_expiring_pack(struct hash *hash)
@@ -436,6 +452,34 @@ void hash_add_new(struct edit *edit, struct bytes field, struct bytes value, int
     hash->value.count++;
     lower_due_ms(hash, expire_ms);
     hash_put_row(edit, field, value, expire_ms);
+}
+
+bool hash_fill(struct edit *edit, struct pack *pairs, size_t longest_size)
+{
+    struct hash *hash = as_hash(edit->value);
+    ASSERT(hash->value.form == FORM_PACK && hash->value.count == 0);
+    ASSERT(edit->rows == NULL && edit->changes == NULL);
+    struct hash filled = {.value = hash->value, .pack = pairs};
+    filled.value.count = pack_count(pairs) / 2;
+    bool is_small = filled.value.count <= edit->env->hash_max_listpack_entries &&
+                    (int64_t)longest_size <= edit->env->hash_max_listpack_value;
+    struct hash_table *table = NULL;
+    bool is_valid = pack_count(pairs) % 2 == 0;
+    if (is_valid && is_small) {
+        is_valid = pack_has_distinct_entries(pairs, 1);
+    } else if (is_valid) {
+        table = copy_to_table(&filled, edit->env);
+        is_valid = table != NULL;
+    }
+    if (!is_valid) {
+        pack_free(pairs);
+        return false;
+    }
+    pack_free(hash->pack);
+    *hash = filled;
+    if (table != NULL)
+        replace_pack_by_table(hash, table);
+    return true;
 }
 
 void hash_reserve(struct edit *edit, uint64_t count)

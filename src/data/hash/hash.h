@@ -47,6 +47,12 @@ bool hash_remove(struct edit *edit, struct bytes field); /* false if there was n
  * exist, and the hash belongs to no key. */
 void hash_add_new(struct edit *edit, struct bytes field, struct bytes value, int64_t expire_ms);
 
+/* Fills a new hash, which belongs to no key, with a pack of field, value pairs, and takes the pack.
+ * `longest_size` is the size of its longest text. Returns false if a field has no value or occurs
+ * twice; the hash is then still empty. */
+struct pack;
+MUST_USE bool hash_fill(struct edit *edit, struct pack *pairs, size_t longest_size);
+
 /* Makes room in an empty hash for about `count` fields, which the caller will add. */
 void hash_reserve(struct edit *edit, uint64_t count);
 

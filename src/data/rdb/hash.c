@@ -59,6 +59,14 @@ static bool read_field(struct rdb_reader *reader, struct edit *edit)
            add_field(reader, edit, expire_ms);
 }
 
+/* These formats have the entries of a packed hash, in the same order. */
+static bool read_pairs(struct rdb_reader *reader, struct edit *edit, enum packed_form form)
+{
+    size_t longest_size;
+    struct pack *pairs = rdb_read_pack(reader, form, &longest_size);
+    return pairs != NULL && hash_fill(edit, pairs, longest_size);
+}
+
 static enum rdb_step read_step(struct rdb_reader *reader, struct edit *edit)
 {
     uint8_t format = reader->format;
@@ -67,10 +75,12 @@ static enum rdb_step read_step(struct rdb_reader *reader, struct edit *edit)
         return RDB_STEP_FAILED;
     if (format == RDB_HASH || format == RDB_HASH_DUE || format == RDB_HASH_VALKEY)
         return rdb_step_items(reader, edit, read_field, hash_reserve);
+    if (format == RDB_HASH_LISTPACK_DUE)
+        return rdb_done_if(rdb_read_packed(reader, edit, PACKED_LISTPACK, read_field));
     enum packed_form form = format == RDB_HASH_ZIPMAP    ? PACKED_ZIPMAP
                             : format == RDB_HASH_ZIPLIST ? PACKED_ZIPLIST
                                                          : PACKED_LISTPACK;
-    return rdb_done_if(rdb_read_packed(reader, edit, form, read_field));
+    return rdb_done_if(read_pairs(reader, edit, form));
 }
 
 static bool accepts(uint8_t format, struct bytes input)

@@ -125,42 +125,36 @@ bool listpack_open(struct bytes listpack, struct bytes *rest)
     return true;
 }
 
-static bool read_wide_int(struct bytes *rest, uint8_t head, struct buf *text)
+static bool read_head_and_data(struct bytes *rest, struct packed_entry *entry)
 {
     static const uint8_t WIDTHS[] = {2, 3, 4, 8};
-    return head <= INT_64 && rdb_read_int_as_text(rest, WIDTHS[head - INT_16], text);
-}
-
-static bool read_head_and_data(struct bytes *rest, struct buf *text)
-{
     uint8_t head, low = 0;
     struct bytes size;
     if (!rdb_read_u8(rest, &head))
         return false;
-    if (head < STRING_6) {
-        rdb_set_text_to_int(text, head);
-        return true;
-    }
+    *entry = (struct packed_entry){.is_integer = head < STRING_6, .integer = head};
     if (head < INT_13)
-        return rdb_read_text(rest, head & 63, text);
+        return entry->is_integer || rdb_read_bytes(rest, head & 63, &entry->text);
     if (head < STRING_32 && !rdb_read_u8(rest, &low))
         return false;
+    entry->is_integer = head < STRING_12 || head > STRING_32;
     if (head < STRING_12) {
         int32_t value = (head & 31) << 8 | low;
-        rdb_set_text_to_int(text, value >= 4096 ? value - 8192 : value);
+        entry->integer = value >= 4096 ? value - 8192 : value;
         return true;
     }
     if (head < STRING_32)
-        return rdb_read_text(rest, (size_t)(head & 15) << 8 | low, text);
+        return rdb_read_bytes(rest, (size_t)(head & 15) << 8 | low, &entry->text);
     if (head > STRING_32)
-        return read_wide_int(rest, head, text);
-    return rdb_read_bytes(rest, 4, &size) && rdb_read_text(rest, get_le32(size.data), text);
+        return head <= INT_64 && rdb_read_int(rest, WIDTHS[head - INT_16], &entry->integer);
+    return rdb_read_bytes(rest, 4, &size) &&
+           rdb_read_bytes(rest, get_le32(size.data), &entry->text);
 }
 
-bool listpack_next(struct bytes *rest, struct buf *text)
+bool listpack_next(struct bytes *rest, struct packed_entry *entry)
 {
     struct bytes back;
     size_t size = rest->size;
-    return read_head_and_data(rest, text) &&
+    return read_head_and_data(rest, entry) &&
            rdb_read_bytes(rest, back_field_size(size - rest->size), &back);
 }

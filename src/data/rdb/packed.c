@@ -18,7 +18,6 @@
 #include "data/rdb/packed.h"
 
 #include "base/util/endian.h"
-#include "data/rdb/rdb.h"
 
 enum {
     END = 0xff,
@@ -111,36 +110,35 @@ static int integer_width(uint8_t head)
     }
 }
 
-static bool read_integer(struct bytes *rest, uint8_t head, struct buf *text)
+static bool read_integer(struct bytes *rest, uint8_t head, struct packed_entry *entry)
 {
     int width = integer_width(head);
-    if (width > 0)
-        return rdb_read_int_as_text(rest, (uint32_t)width, text);
-    if (width == 0)
-        rdb_set_text_to_int(text, head - INT_SMALL);
-    return width == 0;
+    *entry = (struct packed_entry){.is_integer = true, .integer = head - INT_SMALL};
+    return width == 0 || (width > 0 && rdb_read_int(rest, (uint32_t)width, &entry->integer));
 }
 
-static bool read_ziplist_data(struct bytes *rest, struct buf *text)
+static bool read_ziplist_data(struct bytes *rest, struct packed_entry *entry)
 {
     uint8_t head, low;
     struct bytes size;
     if (!rdb_read_u8(rest, &head))
         return false;
     if (head < STRING_14)
-        return rdb_read_text(rest, head, text);
+        return rdb_read_bytes(rest, head, &entry->text);
     if (head < STRING_32)
-        return rdb_read_u8(rest, &low) && rdb_read_text(rest, (size_t)(head & 63) << 8 | low, text);
+        return rdb_read_u8(rest, &low) &&
+               rdb_read_bytes(rest, (size_t)(head & 63) << 8 | low, &entry->text);
     if (head == STRING_32)
-        return rdb_read_bytes(rest, 4, &size) && rdb_read_text(rest, get_be32(size.data), text);
-    return read_integer(rest, head, text);
+        return rdb_read_bytes(rest, 4, &size) &&
+               rdb_read_bytes(rest, get_be32(size.data), &entry->text);
+    return read_integer(rest, head, entry);
 }
 
-static bool read_ziplist_entry(struct packed *packed, struct buf *text)
+static bool read_ziplist_entry(struct packed *packed, struct packed_entry *entry)
 {
     struct bytes at = packed->rest;
     uint32_t before;
-    if (!read_size(&at, &before) || before != packed->last_size || !read_ziplist_data(&at, text))
+    if (!read_size(&at, &before) || before != packed->last_size || !read_ziplist_data(&at, entry))
         return false;
     packed->last_size = (uint32_t)(packed->rest.size - at.size);
     packed->rest = at;
@@ -149,35 +147,49 @@ static bool read_ziplist_entry(struct packed *packed, struct buf *text)
 
 /* ---- zipmaps ---- */
 
-static bool read_zipmap_entry(struct packed *packed, struct buf *text)
+static bool read_zipmap_entry(struct packed *packed, struct packed_entry *entry)
 {
     struct bytes at = packed->rest, unused;
     uint32_t size;
     uint8_t unused_size = 0;
     bool is_value = packed->count % 2 == 1;
     if (!read_size(&at, &size) || (is_value && !rdb_read_u8(&at, &unused_size)) ||
-        !rdb_read_text(&at, size, text) || !rdb_read_bytes(&at, unused_size, &unused))
+        !rdb_read_bytes(&at, size, &entry->text) || !rdb_read_bytes(&at, unused_size, &unused))
         return false;
     packed->rest = at;
     return true;
 }
 
-bool packed_next(struct packed *packed, struct buf *text)
+bool packed_next_entry(struct packed *packed, struct packed_entry *entry)
 {
     bool is_read = packed->rest.size > 0;
+    entry->is_integer = false;
     switch (packed->form) {
     case PACKED_LISTPACK:
-        is_read = is_read && listpack_next(&packed->rest, text);
+        is_read = is_read && listpack_next(&packed->rest, entry);
         break;
     case PACKED_ZIPLIST:
-        is_read = is_read && read_ziplist_entry(packed, text);
+        is_read = is_read && read_ziplist_entry(packed, entry);
         break;
     case PACKED_ZIPMAP:
-        is_read = is_read && read_zipmap_entry(packed, text);
+        is_read = is_read && read_zipmap_entry(packed, entry);
         break;
     }
     packed->count += is_read;
     return is_read;
+}
+
+bool packed_next(struct packed *packed, struct buf *text)
+{
+    struct packed_entry entry;
+    if (!packed_next_entry(packed, &entry))
+        return false;
+    buf_clear(text);
+    if (entry.is_integer)
+        rdb_set_text_to_int(text, entry.integer);
+    else
+        buf_append(text, entry.text);
+    return true;
 }
 
 bool packed_is_at_end(const struct packed *packed)

@@ -3,8 +3,7 @@
  * functions that write listpacks. */
 #pragma once
 
-#include "base/util/assert.h"
-#include "base/util/buf.h"
+#include "data/rdb/rdb.h"
 
 enum packed_form { PACKED_LISTPACK, PACKED_ZIPLIST, PACKED_ZIPMAP };
 
@@ -24,8 +23,9 @@ struct packed {
  * invalid. */
 MUST_USE bool packed_open(struct packed *packed, enum packed_form form, struct bytes bytes);
 
-/* Replaces *text with the next entry; in a zipmap fields and values alternate. Returns false at the
- * end and when the bytes are damaged. */
+/* Reads the next entry; in a zipmap fields and values alternate. packed_next replaces *text with
+ * the entry. Both return false at the end and when the bytes are damaged. */
+MUST_USE bool packed_next_entry(struct packed *packed, struct packed_entry *entry);
 MUST_USE bool packed_next(struct packed *packed, struct buf *text);
 
 /* Returns true if all entries were read, and if their number and sizes agree with the header of the

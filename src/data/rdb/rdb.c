@@ -107,7 +107,7 @@ bool rdb_read_size(struct bytes *rest, uint64_t *size)
     return rdb_read_u8(rest, &head) && read_rest_of_size(rest, head, size);
 }
 
-bool rdb_read_text(struct bytes *rest, size_t size, struct buf *text)
+static bool read_text(struct bytes *rest, size_t size, struct buf *text)
 {
     struct bytes bytes;
     if (!rdb_read_bytes(rest, size, &bytes))
@@ -123,25 +123,54 @@ void rdb_set_text_to_int(struct buf *text, int64_t value)
     text->size = number_format_i64((char *)buf_reserve(text, NUMBER_INTEGER_SIZE_MAX), value);
 }
 
-bool rdb_read_int_as_text(struct bytes *rest, uint32_t width, struct buf *text)
+bool rdb_read_int(struct bytes *rest, uint32_t width, int64_t *value)
 {
     ASSERT(width >= 1 && width <= 8);
     struct bytes bytes;
     if (!rdb_read_bytes(rest, width, &bytes))
         return false;
-    uint64_t value = 0;
+    uint64_t bits = 0;
     for (uint32_t i = 0; i < width; i++)
-        value |= (uint64_t)bytes.data[i] << (8 * i);
+        bits |= (uint64_t)bytes.data[i] << (8 * i);
     uint32_t shift = 64 - 8 * width;
-    rdb_set_text_to_int(text, (int64_t)(value << shift) >> shift);
+    *value = (int64_t)(bits << shift) >> shift;
     return true;
+}
+
+bool rdb_read_int_as_text(struct bytes *rest, uint32_t width, struct buf *text)
+{
+    int64_t value;
+    if (!rdb_read_int(rest, width, &value))
+        return false;
+    rdb_set_text_to_int(text, value);
+    return true;
+}
+
+/* Most commands of LZF produce a few bytes. Copying COPY_SIZE bytes at once needs no call and no
+ * branch on the size; the surplus lands in the spare capacity of the buffer. */
+enum { COPY_SIZE = 16 };
+
+/* `available` is the number of bytes that may be read at `from`. */
+static void copy_input(struct buf *out, const uint8_t *from, size_t size, size_t available)
+{
+    if (size <= COPY_SIZE && available >= COPY_SIZE)
+        memcpy(buf_reserve(out, COPY_SIZE), from, COPY_SIZE);
+    else
+        memcpy(buf_reserve(out, size), from, size);
+    out->size += size;
 }
 
 /* The source and the destination may overlap, which repeats the bytes between them. */
 static void repeat_output(struct buf *out, size_t distance, size_t size)
 {
-    uint8_t *to = buf_extend(out, size);
+    uint8_t *to = buf_reserve(out, size + COPY_SIZE);
     const uint8_t *from = to - distance;
+    out->size += size;
+    if (distance >= COPY_SIZE) {
+        for (size_t at = 0; at < size; at += COPY_SIZE)
+            memcpy(to + at, from + at, COPY_SIZE);
+        return;
+    }
     for (size_t part; size > 0; to += part, size -= part) {
         part = (size_t)(to - from) < size ? (size_t)(to - from) : size;
         memcpy(to, from, part);
@@ -163,7 +192,7 @@ bool rdb_decompress(struct bytes *rest, size_t size, struct buf *out)
             break;
         size_t distance = ((size_t)(at[0] & 31) << 8 | at[command_size - 1]) + 1;
         if (count == 0)
-            memcpy(buf_extend(out, command_size - 1), at + 1, command_size - 1);
+            copy_input(out, at + 1, command_size - 1, rest->size - 1);
         else if (distance <= out->size)
             repeat_output(out, distance, count + 2 + (count == 7 ? at[1] : 0U));
         else
@@ -203,7 +232,7 @@ bool rdb_read_string(struct bytes *rest, struct buf *value)
     if (head.integer_width != 0)
         return rdb_read_int_as_text(rest, head.integer_width, value);
     if (!head.is_compressed)
-        return rdb_read_text(rest, head.size, value);
+        return read_text(rest, head.size, value);
     buf_clear(value);
     return rdb_read_bytes(rest, head.stored_size, &stored) &&
            rdb_decompress(&stored, head.size, value) && stored.size == 0 &&

@@ -83,10 +83,11 @@ MUST_USE static inline bool rdb_read_u8(struct bytes *rest, uint8_t *value)
 MUST_USE bool rdb_read_size(struct bytes *rest, uint64_t *size);
 MUST_USE bool rdb_read_le64(struct bytes *rest, uint64_t *value);
 
-/* rdb_read_text replaces *text by the next `size` bytes. rdb_set_text_to_int replaces *text by the
- * digits of `value`. rdb_read_int_as_text reads a signed little-endian integer of `width` bytes (1
- * to 8), and replaces *text by its digits. */
-MUST_USE bool rdb_read_text(struct bytes *rest, size_t size, struct buf *text);
+/* Reads a signed little-endian integer of `width` bytes (1 to 8). */
+MUST_USE bool rdb_read_int(struct bytes *rest, uint32_t width, int64_t *value);
+
+/* rdb_set_text_to_int replaces *text by the digits of `value`. rdb_read_int_as_text does so with
+ * the result of rdb_read_int. */
 void rdb_set_text_to_int(struct buf *text, int64_t value);
 MUST_USE bool rdb_read_int_as_text(struct bytes *rest, uint32_t width, struct buf *text);
 
@@ -124,6 +125,13 @@ void listpack_end(struct buf *out, size_t begin, uint32_t count);
  * if the head is invalid. */
 MUST_USE bool listpack_open(struct bytes listpack, struct bytes *rest);
 
-/* Replaces *text with the next entry. Returns false at the end and if the bytes are damaged; at the
- * end *rest is empty. */
-MUST_USE bool listpack_next(struct bytes *rest, struct buf *text);
+/* An entry of a listpack, or of an older packed form (packed.h). */
+struct packed_entry {
+    bool is_integer;
+    int64_t integer;
+    struct bytes text; /* if it is not an integer; borrows from the serialized bytes */
+};
+
+/* Reads the next entry. Returns false at the end and if the bytes are damaged; at the end *rest is
+ * empty. */
+MUST_USE bool listpack_next(struct bytes *rest, struct packed_entry *entry);

@@ -1,6 +1,7 @@
 #include "data/rdb/reader.h"
 
 #include "base/util/hash.h"
+#include "data/containers/pack.h"
 #include "data/rdb/codec.h"
 
 void rdb_reader_end_value(struct rdb_reader *reader)
@@ -92,13 +93,52 @@ enum rdb_step rdb_step_items(struct rdb_reader *reader, struct edit *edit, rdb_i
     return --reader->left > 0 ? RDB_STEP_DIVISIBLE : RDB_STEP_DONE;
 }
 
+static bool open_packed(struct rdb_reader *reader, enum packed_form form)
+{
+    reader->is_packed = true;
+    return rdb_reader_read_string(reader, &reader->packed_text) &&
+           packed_open(&reader->packed, form, buf_bytes(&reader->packed_text));
+}
+
 bool rdb_read_packed(struct rdb_reader *reader, struct edit *edit, enum packed_form form,
                      rdb_item_fn *read_item)
 {
-    bool is_valid = rdb_reader_read_string(reader, &reader->packed_text) &&
-                    packed_open(&reader->packed, form, buf_bytes(&reader->packed_text));
-    reader->is_packed = true;
+    bool is_valid = open_packed(reader, form);
     while (is_valid && reader->packed.rest.size > 0)
         is_valid = read_item(reader, edit);
     return is_valid && packed_is_at_end(&reader->packed);
+}
+
+static size_t text_size_of(const struct packed_entry *entry)
+{
+    if (!entry->is_integer)
+        return entry->text.size;
+    size_t size = entry->integer < 0 ? 2 : 1;
+    for (int64_t rest = entry->integer / 10; rest != 0; rest /= 10)
+        size++;
+    return size;
+}
+
+struct pack *rdb_read_pack(struct rdb_reader *reader, enum packed_form form, size_t *longest_size)
+{
+    struct buf *encoded = &reader->part;
+    buf_clear(encoded);
+    *longest_size = 0;
+    if (!open_packed(reader, form))
+        return NULL;
+    while (reader->packed.rest.size > 0) {
+        struct packed_entry entry;
+        if (!rdb_reader_has_room(reader, 0) || !packed_next_entry(&reader->packed, &entry))
+            return NULL;
+        if (entry.is_integer)
+            pack_bytes_append_integer(encoded, entry.integer);
+        else
+            pack_bytes_append(encoded, entry.text);
+        size_t size = text_size_of(&entry);
+        reader->text_size += size + RDB_PART_SIZE;
+        *longest_size = size > *longest_size ? size : *longest_size;
+    }
+    if (!packed_is_at_end(&reader->packed))
+        return NULL;
+    return pack_from_valid_bytes(buf_bytes(encoded), reader->packed.count);
 }

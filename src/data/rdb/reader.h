@@ -23,6 +23,7 @@ enum rdb_step {
     RDB_STEP_FAILED, /* The input is damaged, or has ended (rdb_read_bytes). */
 };
 
+struct pack;
 struct rdb_codec;
 
 /* A zeroed struct is valid. It keeps its buffers from one value to the next. */
@@ -87,6 +88,11 @@ MUST_USE enum rdb_step rdb_step_items(struct rdb_reader *reader, struct edit *ed
 /* Reads one packed string with all its items. */
 MUST_USE bool rdb_read_packed(struct rdb_reader *reader, struct edit *edit, enum packed_form form,
                               rdb_item_fn *read_item);
+
+/* Reads one packed string as a pack with the same entries, and sets *longest_size to the size of
+ * its longest text. Returns NULL where rdb_read_packed would fail. The caller owns the pack. */
+MUST_USE struct pack *rdb_read_pack(struct rdb_reader *reader, enum packed_form form,
+                                    size_t *longest_size);
 
 /* The result of a step that reads a whole value. */
 static inline enum rdb_step rdb_done_if(bool is_valid)

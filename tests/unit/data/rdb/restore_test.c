@@ -11,6 +11,7 @@
 
 #include "base/util/endian.h"
 #include "base/util/mem.h"
+#include "data/hash/hash.h"
 #include "data/rdb/reader.h"
 #include "data/registry/types.h"
 #include "rdb_body.h"
@@ -186,6 +187,57 @@ static void a_field_twice_or_without_value_is_refused(void **state)
                                                          "f\x01\0v\xff")));
 }
 
+/* Returns the hash of a listpack with these texts, or NULL if it is refused. */
+static struct value *restore_pairs(const char *const *texts, uint32_t count,
+                                   const struct type_env *env)
+{
+    struct buf listpack = {0}, body = {0};
+    listpack_begin(&listpack);
+    for (uint32_t i = 0; i < count; i++)
+        listpack_put(&listpack, bytes_of_string(texts[i]));
+    listpack_end(&listpack, 0, count);
+    rdb_put_string(&body, buf_bytes(&listpack));
+    struct value *value = restore_value(RDB_HASH_LISTPACK, buf_bytes(&body), env);
+    buf_free(&listpack);
+    buf_free(&body);
+    return value;
+}
+
+static void a_listpack_becomes_a_table_only_above_the_limits_and_is_checked_in_both(void **state)
+{
+    (void)state;
+    static const char *const PAIRS[] = {"7", "-1000", "f", "4224", "g", "7", "7", "v"};
+    enum { COUNT = 3, LONGEST_SIZE = 5 };
+    struct type_env env = type_env_default(1);
+    for (int64_t entries = COUNT - 1; entries <= COUNT + 1; entries++) {
+        for (int64_t size = LONGEST_SIZE - 1; size <= LONGEST_SIZE + 1; size++) {
+            env.hash_max_listpack_entries = entries;
+            env.hash_max_listpack_value = size;
+            struct value *value = restore_pairs(PAIRS, 2 * COUNT, &env);
+            assert_non_null(value);
+            assert_int_equal(value->count, COUNT);
+            assert_int_equal(hash_is_packed(value), entries >= COUNT && size >= LONGEST_SIZE);
+            for (size_t i = 0; i < COUNT; i++) {
+                struct hash_item item;
+                assert_true(hash_get(value, bytes_of_string(PAIRS[2 * i]), &item));
+                assert_true(bytes_equal(item.value, bytes_of_string(PAIRS[2 * i + 1])));
+            }
+            value_free(value);
+            assert_null(restore_pairs(PAIRS, 2 * COUNT - 1, &env));
+            assert_null(restore_pairs(PAIRS, 2 * COUNT + 2, &env));
+        }
+    }
+}
+
+static void a_field_as_integer_and_as_text_is_the_same_field(void **state)
+{
+    (void)state;
+    assert_true(
+        is_taken(RDB_HASH_LISTPACK, BYTES_LITERAL("\x10\x10\0\0\0\4\0\7\1\1\1\x81\x38\2\1\1\xff")));
+    assert_false(
+        is_taken(RDB_HASH_LISTPACK, BYTES_LITERAL("\x10\x10\0\0\0\4\0\7\1\1\1\x81\x37\2\1\1\xff")));
+}
+
 /* Times have 64 bits, and an expiring field has a time above 0. */
 static void an_expiry_out_of_range_is_refused(void **state)
 {
@@ -211,6 +263,8 @@ int main(void)
         cmocka_unit_test(a_count_beyond_the_payload_is_refused_before_memory_is_taken),
         cmocka_unit_test(empty_elements_count_towards_the_size_of_a_value),
         cmocka_unit_test(a_field_twice_or_without_value_is_refused),
+        cmocka_unit_test(a_listpack_becomes_a_table_only_above_the_limits_and_is_checked_in_both),
+        cmocka_unit_test(a_field_as_integer_and_as_text_is_the_same_field),
         cmocka_unit_test(an_expiry_out_of_range_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
