@@ -108,6 +108,7 @@ static void log_flush_errors(struct node *node)
  * can run in the same turn. */
 void node_handle_done_jobs(struct node *node)
 {
+    (void)worker_complete_jobs(node->workers.syncer);
     if (worker_complete_jobs(node->workers.wal) > 0) {
         node_record_log_sync(node);
         health_record_log_progress(node->health);
@@ -179,6 +180,7 @@ static void submit_log_batch(struct node *node)
     wal_request_due_sync(node->wal, node->now.boot_us);
     write_log_inline(node);
     (void)wal_submit(node->wal, node->workers.wal);
+    (void)wal_submit_early_sync(node->wal, node->workers.syncer);
 }
 
 static enum store_pace find_store_pace(const struct node *node)

@@ -16,7 +16,7 @@ static struct all_workers list_workers(const struct workers *workers)
 {
     return (struct all_workers){{workers->wal, workers->store, workers->readers, workers->freer,
                                  workers->migrate, workers->export, workers->archive,
-                                 workers->history}};
+                                 workers->history, workers->syncer}};
 }
 
 /* Creates a worker whose jobs clients wait for. */
@@ -37,6 +37,7 @@ static struct worker *new_background_worker(const char *name, int wake_fd)
 void workers_open(struct workers *workers, int reader_threads, int wake_fd)
 {
     workers->wal = new_worker("quoin-wal", 1, wake_fd);
+    workers->syncer = new_worker("quoin-sync", 1, wake_fd);
     workers->store = new_background_worker("quoin-store", wake_fd);
     workers->readers = new_worker("quoin-read", reader_threads, wake_fd);
     workers->archive = new_worker("quoin-archive", 1, wake_fd);

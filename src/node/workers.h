@@ -6,6 +6,7 @@
 
 struct workers {
     struct worker *wal;     /* writes and syncs the log; every reply may wait for it */
+    struct worker *syncer;  /* syncs the log early, so that the syncs of `wal` are short */
     struct worker *store;   /* flushes to LevelDB */
     struct worker *readers; /* reads from LevelDB, and long commands */
     struct worker *archive; /* writes the archive; a flush may wait for it */

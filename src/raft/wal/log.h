@@ -63,6 +63,18 @@ struct wal_task {
     enum wal_result result;
 };
 
+/* The job of early_sync.c, which runs beside the task. While is_running is set, its worker owns
+ * `path` and `error`. */
+struct wal_early_sync {
+    struct job job;
+    struct disk *disk;
+    struct buf path;  /* of the segment, with its terminator */
+    struct buf error; /* the same; empty: none */
+    uint64_t bytes;   /* counters.bytes when the last sync of either kind began */
+    bool is_running;
+    bool has_failed;
+};
+
 enum wal_trouble {
     WAL_TROUBLE_NONE,
     WAL_TROUBLE_FULL,   /* the disk is full: the batch waits for wal_retry_batch */
@@ -89,6 +101,7 @@ struct wal {
     struct wal_writer writer; /* owned by the WAL thread while busy */
     bool busy;
     enum wal_trouble trouble;
+    struct wal_early_sync early_sync;
 
     uint64_t written;  /* number of the last batch that was written */
     uint64_t synced;   /* number of the last batch that is durable */

@@ -32,6 +32,8 @@ void wal_free(struct wal *wal)
     wal_batch_fini(&wal->batches[1]);
     wal_batch_fini(&wal->task.opening);
     wal_writer_fini(&wal->writer);
+    buf_free(&wal->early_sync.path);
+    buf_free(&wal->early_sync.error);
     buf_free(&wal->changed);
     buf_free(&wal->written_groups);
     buf_free(&wal->segments);
@@ -549,7 +551,7 @@ static void end_task(struct job *job)
     struct wal *wal = CONTAINER_OF(job, struct wal, task.job);
     ASSERT(wal->busy);
     wal->busy = false;
-    switch (wal->task.result) {
+    switch (wal->early_sync.has_failed ? WAL_RESULT_FAILED : wal->task.result) {
     case WAL_RESULT_OK:
         handle_completed_task(wal);
         break;
@@ -560,8 +562,10 @@ static void end_task(struct job *job)
         wal->trouble = WAL_TROUBLE_FAILED;
         return; /* the writer's state is not valid after a failure */
     }
-    if (wal_writer_is_synced(&wal->writer))
+    if (wal_writer_is_synced(&wal->writer)) {
         wal->synced = wal->written;
+        wal->early_sync.bytes = wal->writer.counters.bytes;
+    }
     update_promised_batch(wal);
     wal_update_segments(wal);
 }
@@ -667,10 +671,12 @@ void wal_request_due_sync(struct wal *wal, uint64_t now_us)
 
 bool wal_failed(const struct wal *wal, const char **text)
 {
-    ASSERT(wal->trouble != WAL_TROUBLE_FAILED || wal->writer.error.size > 0);
     if (wal->trouble != WAL_TROUBLE_FAILED)
         return false;
-    *text = (const char *)wal->writer.error.data;
+    const struct buf *error =
+        wal->early_sync.has_failed ? &wal->early_sync.error : &wal->writer.error;
+    ASSERT(error->size > 0);
+    *text = (const char *)error->data;
     return true;
 }
 

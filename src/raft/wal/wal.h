@@ -175,6 +175,13 @@ uint64_t wal_last_index(const struct wal *wal, uint32_t group);
  * a job has completed. */
 bool wal_submit(struct wal *wal, struct worker *worker);
 
+/* Lets another worker sync the current segment if WAL_EARLY_SYNC_SIZE bytes were written since the
+ * last sync. Batches are written meanwhile, and the next sync, for which they do wait, has less to
+ * do. No batch counts as synced by it, but its failure is a failure of the log. Returns true if a
+ * job was handed over. Call it once per turn. */
+enum { WAL_EARLY_SYNC_SIZE = 2 << 20 };
+bool wal_submit_early_sync(struct wal *wal, struct worker *worker);
+
 /* The size of the largest batch that wal_write_inline writes. */
 enum { WAL_WRITE_INLINE_MAX = 64 << 10 };
 

@@ -119,6 +119,88 @@ static void the_worker_lets_the_kernel_write_the_log_before_a_sync(void **state)
     box_fini(&box);
 }
 
+/* Writes batches without a sync until an early sync is submitted. Returns the last index. */
+static uint64_t write_until_early_sync(struct box *box, struct worker *syncer, uint64_t index)
+{
+    uint64_t before = wal_written_bytes(box->wal);
+    do {
+        assert_true(wal_written_bytes(box->wal) - before < WAL_EARLY_SYNC_SIZE);
+        box_append(box, 0, ++index, 1, WAL_WRITE_INLINE_MAX / 2);
+        box_settle(box);
+    } while (!wal_submit_early_sync(box->wal, syncer));
+    assert_true(wal_written_bytes(box->wal) - before >= WAL_EARLY_SYNC_SIZE);
+    return index;
+}
+
+static void open_large_log(struct box *box, enum wal_sync mode)
+{
+    box_init(box, 1, 8 * (uint64_t)WAL_EARLY_SYNC_SIZE);
+    box_open(box);
+    box_append_each(box, 0, 1, 1, 60);
+    wal_set_sync_mode(box->wal, mode);
+    box_settle(box);
+}
+
+static void run_early_sync(struct worker *syncer)
+{
+    assert_true(worker_run_oldest_job(syncer));
+    assert_int_equal(worker_complete_jobs(syncer), 1);
+}
+
+static void batches_are_written_during_an_early_sync_which_counts_for_none(void **state)
+{
+    (void)state;
+    struct box box;
+    struct worker *syncer = worker_new_manual(8);
+    open_large_log(&box, WAL_SYNC_NO);
+    uint64_t syncs = sim_disk_counts(box.disk).syncs, synced = wal_synced_batch(box.wal);
+    uint64_t index = write_until_early_sync(&box, syncer, 1);
+    run_early_sync(syncer);
+    index = write_until_early_sync(&box, syncer, index);
+    box_append(&box, 0, ++index, 1, WAL_EARLY_SYNC_SIZE);
+    assert_true(wal_submit(box.wal, box.worker) && box_run(&box));
+    assert_int_equal(wal_promised_batch(box.wal), index);
+    assert_false(wal_submit_early_sync(box.wal, syncer));
+    run_early_sync(syncer);
+    assert_int_equal(sim_disk_counts(box.disk).syncs, syncs + 2);
+    assert_int_equal(wal_synced_batch(box.wal), synced);
+    worker_free(syncer);
+    box_fini(&box);
+}
+
+static void a_log_that_syncs_each_batch_needs_no_early_sync(void **state)
+{
+    (void)state;
+    struct box box;
+    open_large_log(&box, WAL_SYNC_ALWAYS);
+    box_append_each(&box, 0, 2, 3, WAL_EARLY_SYNC_SIZE);
+    assert_false(wal_submit_early_sync(box.wal, box.worker));
+    box_fini(&box);
+}
+
+/* The kernel may have reported the lost pages only to this sync. */
+static void a_failed_early_sync_ends_the_log_and_the_batch_in_flight_is_not_promised(void **state)
+{
+    (void)state;
+    struct box box;
+    const char *text;
+    struct worker *syncer = worker_new_manual(8);
+    open_large_log(&box, WAL_SYNC_NO);
+    uint64_t index = write_until_early_sync(&box, syncer, 1);
+    box_append(&box, 0, index + 1, 1, 60);
+    assert_true(wal_submit(box.wal, box.worker));
+    sim_disk_fail(box.disk, SIM_FAULT_SYNC_IO, false);
+    run_early_sync(syncer);
+    assert_true(box_run(&box));
+    assert_true(wal_failed(box.wal, &text));
+    assert_non_null(strstr(text, "fdatasync"));
+    assert_int_equal(wal_promised_batch(box.wal), index);
+    box_append(&box, 0, index + 2, 1, 60);
+    assert_false(wal_submit(box.wal, box.worker) || wal_write_inline(box.wal, false));
+    worker_free(syncer);
+    box_fini(&box);
+}
+
 static void while_the_worker_is_at_work_the_caller_writes_nothing(void **state)
 {
     struct box *box = *state;
@@ -221,6 +303,9 @@ int main(void)
         TEST(what_needs_a_sync_or_a_new_segment_is_not_written_by_the_caller),
         TEST(a_batch_of_more_than_the_limit_is_not_written_by_the_caller),
         TEST(the_worker_lets_the_kernel_write_the_log_before_a_sync),
+        cmocka_unit_test(batches_are_written_during_an_early_sync_which_counts_for_none),
+        cmocka_unit_test(a_log_that_syncs_each_batch_needs_no_early_sync),
+        cmocka_unit_test(a_failed_early_sync_ends_the_log_and_the_batch_in_flight_is_not_promised),
         TEST(while_the_worker_is_at_work_the_caller_writes_nothing),
         TEST(a_caller_that_may_sync_writes_durable_batches),
         TEST(a_caller_that_may_sync_syncs_only_when_due),
