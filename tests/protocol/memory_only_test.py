@@ -77,6 +77,8 @@ def test_both_rows_of_each_member_of_a_paged_sorted_set_count_for_maxmemory():
     with Server(memory_only="yes", maxmemory="4mb") as server, server.client() as client:
         for at in range(0, 12_000, 100):
             client("ZADD", "z", *[word for i in range(at, at + 100) for word in (i, f"{i:0200}")])
+            if at == 6000:  # Writes pass the conversion, and count twice only after it.
+                wait_for(lambda: server.info()["page_index_builds"] == "1", what="the index")
         same(server.info()["page_index_builds"], "1")
         assert 3 << 20 < 2 * 200 * client("ZCARD", "z") < 4 << 20
 
