@@ -170,7 +170,10 @@ def test_the_image_alone_refuses_clients_without_a_password_and_ends_after_a_cra
         pytest.skip(crun_refusal())
     container = Container("alone", "alone", [], {DATA: new_volume()}, runtime)
     with running([container]):
-        wait_for(lambda: container.status(6390, "/ready") == 200, SECONDS, "a ready node")
+        wait_for(lambda: container.status(6390, "/ready"), SECONDS, "an answer to the probe")
+        wait_for(lambda: b"protected mode" in get(6390, "/ready", host=container.address).body,
+                 SECONDS, "the reason")
+        same(container.status(6390, "/ready"), 503)
         with Client(6379, host=container.address) as client:
             assert client.read().startswith(b"DENIED")
         same(container.end(signal.SIGABRT), 128 + signal.SIGABRT)

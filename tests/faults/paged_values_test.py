@@ -93,6 +93,12 @@ def memory_within_bound(server):
     assert peak.size < RESIDENT_MAX + (len(KEYS) + 1) * COUNT, f"{peak.size >> 20} MiB at the peak"
 
 
+def wait_for_indexes(servers, keys=KEYS):
+    """Writes do not wait for a conversion, so it may end after the last of them."""
+    wait_for(lambda: sum(count(server, "page_index_builds") for server in servers) >= len(keys),
+             PATIENCE, "the indexes")
+
+
 def wait_for_sweep(server, rows):
     wait_for(lambda: count(server, "swept_rows") >= rows, PATIENCE, "the sweep")
 
@@ -100,6 +106,7 @@ def wait_for_sweep(server, rows):
 def test_commands_load_few_pages_also_after_a_crash_and_a_restore():
     with Server(flush_age_ms=100, **SMALL) as server:
         fill(server)
+        wait_for_indexes([server])
         same(count(server, "page_index_builds"), len(KEYS))
         check_reads(server)
         check_memory(server)
@@ -144,7 +151,7 @@ def test_values_stay_readable_while_they_are_converted_for_a_lowered_maxmemory()
         same(client("CONFIG", "SET", "maxmemory", MEMORY), b"OK")
         for request, expected in [pair for key in KEYS for pair in reads(7)[key]]:
             same(client(*request), expected)
-        wait_for(lambda: count(server, "page_index_builds") == len(KEYS), PATIENCE, "the indexes")
+        wait_for_indexes([server])
         check_reads(server)
         check_memory(server)
 
@@ -192,6 +199,7 @@ def test_replicas_new_members_and_new_leaders_read_pages():
     with Cluster(3, count=4, log_tail="64kb", flush_age_ms=100, forward_timeout=1000 * PATIENCE,
                  **SMALL) as nodes:
         fill(nodes[1], keys)
+        wait_for_indexes([nodes[number] for number in nodes.formed], keys)
         nodes.wait_until_stored(PATIENCE)  # Each of these may wait for a snapshot of all data.
         nodes.add(4, nodes.formed, PATIENCE)
         nodes.wait_until_equal(PATIENCE)
