@@ -1,14 +1,14 @@
-{{- /* After kubectl scale, Helm 4 could not change the number of pods. Only this hook may patch the StatefulSet. */}}
+{{- /* After kubectl scale, Helm 4 could not change the number of pods. Only this hook may patch the StatefulSet.
+A rollback runs the hooks as they were rendered for the old revision, so it always needs this one. */}}
+{{- $events := "pre-rollback" }}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "quoin.name" .) }}
-{{- $isTaken := false }}
 {{- range dig "metadata" "managedFields" list $set }}
 {{- if and (eq (toString .subresource) "scale") (ne (int $set.spec.replicas) (int $.Values.replicas)) }}
-{{- $isTaken = true }}
+{{- $events = "pre-rollback,pre-upgrade" }}
 {{- end }}
 {{- end }}
-{{- if $isTaken }}
 {{- $name := print (include "quoin.name" .) "-scale" }}
-{{- $hook := dict "helm.sh/hook" "pre-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded,hook-failed" }}
+{{- $hook := dict "helm.sh/hook" $events "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded,hook-failed" }}
 {{- $metadata := dict "name" $name "labels" (include "quoin.labels" . | fromYaml) "annotations" $hook | toJson }}
 apiVersion: v1
 kind: ServiceAccount
@@ -18,7 +18,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {{ $metadata }}
 rules:
-  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $set.metadata.name }}], verbs: [get, patch]}
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ include "quoin.name" . }}], verbs: [get, patch]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -33,7 +33,7 @@ metadata:
   name: {{ $name }}
   labels: {{- include "quoin.labels" . | nindent 4 }}
   annotations:
-    helm.sh/hook: pre-upgrade
+    helm.sh/hook: {{ $events }}
     helm.sh/hook-weight: "1"
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
@@ -50,7 +50,7 @@ spec:
       containers:
         - name: release-scale {{- include "quoin.container" . | nindent 10 }}
           command: [
-            quoin-admin, release-scale, {{ $set.metadata.name }},
+            quoin-admin, release-scale, {{ include "quoin.name" . }},
             --namespace, {{ .Release.Namespace | quote }}, --account, /run/account]
           resources:
             requests: {cpu: 10m, memory: 64Mi}
@@ -59,4 +59,3 @@ spec:
             - {name: account, mountPath: /run/account, readOnly: true}
       volumes:
         - {{- include "quoin.accountVolume" . | nindent 10 }}
-{{- end }}
