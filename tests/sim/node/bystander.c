@@ -1,5 +1,6 @@
 #include "bystander.h"
 
+#include "auditor.h"
 #include "cluster.h"
 #include "node/internal.h"
 #include "raft/peers/peers.h"
@@ -47,6 +48,17 @@ static void write_to_others(struct bystander *bystander, struct cluster *cluster
     bystander->sent_us = cluster->now_us;
 }
 
+/* A transaction for whole shards may lock the others, and then wait for the stalled one. */
+static bool is_another_shard_locked(const struct bystander *bystander,
+                                    const struct cluster *cluster)
+{
+    for (uint32_t id = 0; id < SHARDS; id++) {
+        if (id != bystander->shard && auditor_finds_whole_participant(cluster, id))
+            return true;
+    }
+    return false;
+}
+
 void bystander_step(struct bystander *bystander, struct cluster *cluster)
 {
     struct prng *prng = &cluster->modes.prng;
@@ -71,6 +83,8 @@ void bystander_step(struct bystander *bystander, struct cluster *cluster)
         bystander->sent_us = 0;
     if (bystander->sent_us == 0)
         write_to_others(bystander, cluster);
+    if (is_another_shard_locked(bystander, cluster))
+        bystander->sent_us = cluster->now_us;
     if (cluster->now_us > bystander->sent_us + REPLY_US_MAX)
         cluster_violation(cluster, "shard %u has no quorum, and a request for the others waits",
                           bystander->shard);

@@ -1,7 +1,7 @@
 /* Checks that a shard without a quorum delays only the requests that need it. The entries of one
  * leader do not reach the other nodes for some seconds, and there are no other faults. Meanwhile
  * the bystander writes to keys of its own in the two other shards, and each reply must come
- * soon. */
+ * soon, unless a transaction locks one of these shards as a whole. */
 #pragma once
 
 #include "counter.h"
