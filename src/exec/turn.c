@@ -221,6 +221,7 @@ static void apply_entries(struct exec_shard *es)
         if (!is_done)
             break;
         paging_record_entry(es, entry);
+        evict_record_entry(es, entry->size);
         shard_apply(es->shard, entry, now_ms);
         has_foreign |= !shard_has_executed(es->shard, entry);
         apply_entry(es, entry);

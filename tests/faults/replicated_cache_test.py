@@ -152,6 +152,17 @@ def test_a_survivor_does_not_read_its_acl_file_again(tmp_path):
         assert ask(cluster, 3, "ACL", "WHOAMI", login=("app", "old")) == b"app"
 
 
+def test_shards_with_equal_writes_keep_equal_sizes_although_their_leaders_differ():
+    with cache(maxmemory="2mb", maxmemory_policy="allkeys-lru") as cluster:
+        for shard, leader in enumerate((2, 3, 1, 2)):
+            cluster.transfer(leader, shard)
+        with cluster.client(1) as client:
+            for first in range(0, 15000, 100):
+                client.pipeline(*(("SET", first + number, "x" * 1000) for number in range(100)))
+        sizes = [int(cluster.shard(1, shard)["data_size"]) for shard in range(4)]
+        assert min(sizes) > max(sizes) * 2 / 3, sizes
+
+
 def test_nothing_claims_durability():
     with cache() as cluster:
         fill(cluster)

@@ -33,6 +33,7 @@ struct eviction_progress {
     uint64_t data;      /* of all shards in the last turn */
     uint64_t last_us;   /* when the data last shrank, or were within their limits; 0: no turn yet */
     bool keeps_reserve; /* The data have exceeded their limit, and a shard has no victims. */
+    uint64_t written;   /* the sum of shard_background.written */
 };
 
 /* The part of one shard. Each pointer is NULL until its component is first used. */
@@ -42,9 +43,10 @@ struct shard_background {
     struct filter_scan *filter;
     struct victim_search *victim_search;
     struct eviction *eviction;
-    bool is_full;   /* The data have reached their limit, and the policy permits no eviction. */
-    uint64_t uses;  /* see background_use_stamp */
-    uint64_t drops; /* how often the objects of a database were dropped at once on a follower */
+    bool is_full;     /* The data have reached their limit, and the policy permits no eviction. */
+    uint64_t uses;    /* see background_use_stamp */
+    uint64_t drops;   /* how often the objects of a database were dropped at once on a follower */
+    uint64_t written; /* bytes of the recent entries; see evict_record_entry */
     uint64_t postponed_page_out; /* bytes that had to stay at the end of the last turn */
     uint64_t mirrored_rows;      /* in this turn; see budget_get_mirror */
 };

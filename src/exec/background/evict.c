@@ -494,6 +494,35 @@ static bool is_far_below_average(const struct exec_shard *es, const struct usage
            data_of_shard(es) < usage->data / es->exec->shard_count / AVERAGE_SHARE;
 }
 
+/* The counts are halved whenever about the whole cache has been written. */
+void evict_record_entry(struct exec_shard *es, size_t size)
+{
+    struct exec *exec = es->exec;
+    struct eviction_progress *progress = &exec->background->eviction_progress;
+    if (exec->limits.data_max == 0)
+        return;
+    background_of(es)->written += size;
+    progress->written += size;
+    if (progress->written < exec->limits.data_max)
+        return;
+    progress->written = 0;
+    for (uint32_t id = 0; id < exec->shard_count; id++)
+        progress->written += exec->background->shards[id].written /= 2;
+}
+
+/* Each leader evicts its share of the excess in each turn, until it has applied the evictions of
+ * the others. So the node with the most turns would evict most, and its shards would dwindle.
+ * Therefore a shard keeps the part of `max` that it has of the recent writes, up to an equal part.
+ * Returns its bytes above this part. */
+static uint64_t data_above_fair_part(const struct exec_shard *es, uint64_t max)
+{
+    const struct exec *exec = es->exec;
+    double part = (double)background_of(es)->written /
+                  (double)(exec->background->eviction_progress.written + 1);
+    uint64_t fair = (uint64_t)((double)max * part), equal = max / exec->shard_count;
+    return difference(data_of_shard(es), fair < equal ? fair : equal);
+}
+
 /* Evicts keys of one shard before a request needs their room. */
 static void keep_room(struct exec_shard *es, const struct usage *usage)
 {
@@ -503,6 +532,9 @@ static void keep_room(struct exec_shard *es, const struct usage *usage)
     uint64_t reserve = searches ? part_of_limit(exec, EARLY_RESERVE_SHARE, EARLY_RESERVE_MAX) : 0;
     struct excess excess = find_excess(es, usage, reserve);
     struct excess due = {limit_large_excess(es, excess.data), excess.memory};
+    uint64_t above = data_above_fair_part(es, difference(exec->limits.data_max, reserve));
+    if (above < due.data && has_evictable_keys(es))
+        due.data = above;
     bool is_left_to_others = !is_over(due) || is_far_below_average(es, usage);
     bool evicts = is_over(excess) && (is_left_to_others || evict_some(es, due, 0));
     background_of(es)->is_full = !evicts && lacks_room(es, usage);
@@ -519,7 +551,8 @@ void evict_in_background(struct exec *exec)
             victim_search_evict(es);
     }
     if (!has_limit) {
-        exec->background->eviction_progress = (struct eviction_progress){0};
+        exec->background->eviction_progress =
+            (struct eviction_progress){.written = exec->background->eviction_progress.written};
         return;
     }
     struct usage usage = measure_usage(exec);

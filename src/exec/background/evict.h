@@ -43,6 +43,9 @@ void evict_in_background(struct exec *exec);
 /* Returns whether the data have reached their limit, and the policy permits no eviction. */
 bool evict_is_shard_full(const struct exec_shard *es);
 
+/* To be called for each applied entry, whichever node has executed it. */
+void evict_record_entry(struct exec_shard *es, size_t size);
+
 /* Deletes a key in memory. */
 void evict_key_of_object(struct exec_shard *es, struct keyspace *keyspace, struct object *object);
 
