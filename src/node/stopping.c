@@ -197,8 +197,9 @@ bool stopping_continue(struct stopping *stopping, struct shutdown_request reques
         return false;
     (void)server_close_connections(stopping->options.server, false);
     ASSERT(stopping->flushing_since_us >= stopping->settling_since_us);
+    /* An early sync may still report lost pages. */
     bool is_still =
-        !wal_is_busy(stopping->options.wal) &&
+        !wal_is_busy(stopping->options.wal) && !wal_is_syncing_early(stopping->options.wal) &&
         (!should_flush_before_exit(stopping) || are_all_shards_flushed(stopping)) &&
         wal_synced_batch(stopping->options.wal) >= wal_written_batch(stopping->options.wal);
     if (!is_still && !final_flush_timed_out(stopping))

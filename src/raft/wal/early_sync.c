@@ -51,3 +51,8 @@ bool wal_submit_early_sync(struct wal *wal, struct worker *worker)
     sync->is_running = worker_submit(worker, &sync->job);
     return sync->is_running;
 }
+
+bool wal_is_syncing_early(const struct wal *wal)
+{
+    return wal->early_sync.is_running;
+}

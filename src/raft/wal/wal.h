@@ -194,7 +194,8 @@ enum { WAL_WRITE_INLINE_MAX = 64 << 10 };
  * each batch here, unless its journal has changes. */
 bool wal_write_inline(struct wal *wal, bool may_sync);
 
-bool wal_is_busy(const struct wal *wal); /* a job is in flight */
+bool wal_is_busy(const struct wal *wal);          /* a job is in flight */
+bool wal_is_syncing_early(const struct wal *wal); /* see wal_submit_early_sync */
 
 /* These functions return the number of the last batch that is written, synced by fdatasync, or
  * durable enough for promises in the current sync mode. All three return 0 after opening, because

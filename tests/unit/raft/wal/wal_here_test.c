@@ -161,7 +161,9 @@ static void batches_are_written_during_an_early_sync_which_counts_for_none(void 
     assert_true(wal_submit(box.wal, box.worker) && box_run(&box));
     assert_int_equal(wal_promised_batch(box.wal), index);
     assert_false(wal_submit_early_sync(box.wal, syncer));
+    assert_true(wal_is_syncing_early(box.wal));
     run_early_sync(syncer);
+    assert_false(wal_is_syncing_early(box.wal));
     assert_int_equal(sim_disk_counts(box.disk).syncs, syncs + 2);
     assert_int_equal(wal_synced_batch(box.wal), synced);
     worker_free(syncer);
