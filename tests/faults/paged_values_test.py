@@ -168,6 +168,18 @@ def write_round(client, number):
     same(replies, [element(number), COUNT, 1, 1, 1, 1, 1, 1, 1, b"%d-0" % (new + 1)])
 
 
+def check_after_rounds(client, rounds):
+    expected = [element(number) for number in range(rounds + 1, rounds + 1 + COUNT)]
+    for at in range(0, COUNT, 1000):
+        part, last = expected[at:at + 1000], at + 999
+        same(client("LRANGE", "list", at, last), part)
+        same(client("ZREVRANGE", "zset", at, last), part)
+        same(client("HMGET", "hash", *(int(name[:8]) for name in part)), part)
+        same(client("SMISMEMBER", "set", *part), [1] * 1000)
+        entries = client("XRANGE", "stream", rounds + 2 + at, "+", "COUNT", 1000)
+        same([entry[0] for entry in entries], [b"%d-0" % (int(name[:8]) + 1) for name in part])
+
+
 @pytest.mark.parametrize("memory_only", ["no", "yes"])
 def test_values_are_written_while_they_are_converted(memory_only):
     with Server(maxmemory=8 << 30, appendfsync="no", flush_bytes=MIB,
@@ -180,16 +192,26 @@ def test_values_are_written_while_they_are_converted(memory_only):
                 write_round(client, rounds)
                 rounds += 1
         write_round(client, rounds)
-        expected = [element(number) for number in range(rounds + 1, rounds + 1 + COUNT)]
-        for at in range(0, COUNT, 1000):
-            part, last = expected[at:at + 1000], at + 999
-            same(client("LRANGE", "list", at, last), part)
-            same(client("ZREVRANGE", "zset", at, last), part)
-            same(client("HMGET", "hash", *(int(name[:8]) for name in part)), part)
-            same(client("SMISMEMBER", "set", *part), [1] * 1000)
-            entries = client("XRANGE", "stream", rounds + 2 + at, "+", "COUNT", 1000)
-            same([entry[0] for entry in entries], [b"%d-0" % (int(name[:8]) + 1) for name in part])
+        check_after_rounds(client, rounds)
         same(count(server, "page_index_builds"), len(KEYS))
+
+
+def test_writes_through_a_follower_pass_conversions_whose_leaders_change():
+    with Cluster(3, shards=2, maxmemory=8 << 30, appendfsync="no",
+                 forward_timeout=1000 * PATIENCE) as nodes:
+        fill(nodes[1])
+        for number in nodes.formed:
+            with nodes.client(number) as client:
+                same(client("CONFIG", "SET", "paged-value-min", MIB // 4), b"OK")
+        with nodes[1].client(timeout=PATIENCE) as client:
+            rounds = 0
+            while sum(count(nodes[n], "page_index_builds") for n in nodes.formed) < len(KEYS):
+                if rounds < 8:
+                    nodes.transfer(2 + rounds // 2 % 2, shard=rounds % 2)
+                write_round(client, rounds)
+                rounds += 1
+            write_round(client, rounds)
+            check_after_rounds(client, rounds)
 
 
 @pytest.mark.first

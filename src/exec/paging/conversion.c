@@ -27,6 +27,10 @@ enum {
     RESERVE_INTERVAL_US = 30 * 1000,
     /* Large requests, and scripts that do not declare the key, exceed the credit. */
     OVERDRAFT_MAX = 16 << 20,
+    /* A scattered change takes 50 times as long to replay as an element takes to read. So if the
+     * writers exceed their credit by this size and this part of the value, a restart is faster. */
+    REPLAYED_OVERDRAFT = 1 << 20,
+    REPLAYED_SHARE = 32,
 
     FROZEN_PENDING_MAX = 4 << 10, /* about one batch of the replay */
     /* In FROZEN, each round waits for the changes so far. A second one is needed only for requests
@@ -95,21 +99,34 @@ static void refuse_value(struct conversion *conversion, const char *why)
     become_idle(conversion);
 }
 
+static void start_again(struct conversion *conversion)
+{
+    const struct candidate_key *key = &conversion->key;
+    (void)candidates_add(&conversion->es->cache->pages->candidates, key->keyspace_id, key->order,
+                         buf_bytes(&key->name), true);
+    become_idle(conversion);
+}
+
 /* A conversion that admits no writes needs neither a view nor memory for changes. */
 static void handle_row_log_error(struct conversion *conversion)
 {
-    struct cache_pages *pages = conversion->es->cache->pages;
-    const struct candidate_key *key = &conversion->key;
     if (row_log_error(conversion->row_log) == ROW_LOG_DAMAGED) {
         refuse_value(conversion, "its rows are damaged");
     } else if (conversion->lost_id == conversion->object_id) {
         refuse_value(conversion, "commands that do not declare its key have changed it");
     } else {
         conversion->lost_id = conversion->object_id;
-        (void)candidates_add(&pages->candidates, key->keyspace_id, key->order,
-                             buf_bytes(&key->name), true);
-        become_idle(conversion);
+        start_again(conversion);
     }
+}
+
+/* One large write is a part of the value at the next attempt. If more follow, writers must wait. */
+static void give_up_replay(struct conversion *conversion)
+{
+    if (conversion->overtaken_id == conversion->object_id)
+        conversion->lost_id = conversion->object_id;
+    conversion->overtaken_id = conversion->object_id;
+    start_again(conversion);
 }
 
 /* ---- the log ---- */
@@ -420,7 +437,7 @@ static bool finish_index(struct conversion *conversion, struct found_value at)
     open_entry_begin(es);
     cache_finish_index(es->cache, at.keyspace, at.object, replay_finish(conversion->replay));
     conversion->replay = NULL;
-    conversion->lost_id = 0;
+    conversion->lost_id = conversion->overtaken_id = 0;
     note_changed_key_row(conversion, at);
     es->exec->counters.index_builds++;
     propose_changes(conversion);
@@ -513,6 +530,15 @@ static bool yields_to_participant(const struct conversion *conversion, struct fo
            conversion->es->exec->now.boot_us - conversion->frozen_us >= PARTICIPANT_WAIT_US;
 }
 
+static bool is_replay_too_long(const struct conversion *conversion, struct found_value at)
+{
+    if (conversion->row_log == NULL || !conversion->admits_writes || at.found != CACHE_PRESENT)
+        return false;
+    uint64_t size_max = REPLAYED_OVERDRAFT + object_value_size(at.object) / REPLAYED_SHARE;
+    int64_t overdraft = CREDIT_RESERVE - conversion->credit_reserve + missing_credit(conversion);
+    return overdraft > (int64_t)size_max && row_log_pending_size(conversion->row_log) > size_max;
+}
+
 static bool do_step(struct conversion *conversion)
 {
     if (must_wait(conversion))
@@ -524,6 +550,8 @@ static bool do_step(struct conversion *conversion)
         become_idle(conversion);
     else if (conversion->row_log != NULL && row_log_error(conversion->row_log) != ROW_LOG_OK)
         handle_row_log_error(conversion);
+    else if (is_replay_too_long(conversion, at))
+        give_up_replay(conversion);
     else
         return continue_with_value(conversion, at);
     return true;

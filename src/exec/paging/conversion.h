@@ -50,6 +50,7 @@ struct conversion {
 
     /* The row log of this value was lost, so its next conversion admits no writes. */
     uint64_t lost_id;
+    uint64_t overtaken_id; /* This value has once had too many changes for the replay. */
     /* A value whose conversion has failed is left as it is until this time since boot. */
     uint64_t refused_id, refused_until_us;
 };

@@ -313,7 +313,7 @@ static void only_writes_beyond_the_credit_and_its_reserve_wait_for_a_paused_conv
         passed += 1 + write_until_stopped(f, 100 << 10);
         assert_true(passed < TURNS_MAX);
     }
-    assert_int_equal(passed, 52); /* the last one exceeds 5 MiB */
+    assert_in_range(passed, 42, 44); /* two attempts, each with a little more than 2 MiB */
     assert_string_equal(call(f, &f->b, "HGET v first"), "$1\r\n2\r\n");
     assert_string_equal(call(f, &f->b, "HSET other f 1"), ":1\r\n");
     assert_string_equal(call(f, &f->b, "EXPIRE v 1000"), ":1\r\n");
@@ -370,6 +370,25 @@ a_conversion_ends_although_writers_are_faster_and_each_writer_gets_its_turn(void
     wait_for_builds(f, 1);
     assert_index_equals_a_new_one(f);
     buf_free(&line);
+    fixture_free(f);
+}
+
+static void after_one_large_write_the_conversion_starts_again_and_writes_pass(void **state)
+{
+    (void)state;
+    struct fixture *f = new_fixture_with_conversion();
+    f->box.limits.entry_size_max = 64 << 20;
+    exec_set_limits(f->box.exec, f->box.limits);
+    struct prng prng = prng_init(1);
+    struct buf line = {0};
+    call(f, &f->a, write_of_size(&line, &prng, 8 << 20));
+    buf_free(&line);
+    box_turns(&f->box, 10);
+    assert_string_equal(call(f, &f->a, "HSET v first 3"), ":0\r\n");
+    assert_int_equal(count_builds(f), 0);
+    wait_for_builds(f, 1);
+    assert_index_equals_a_new_one(f);
+    assert_no_rows_after_deletion(f);
     fixture_free(f);
 }
 
@@ -484,6 +503,7 @@ int main(void)
         cmocka_unit_test(a_value_that_is_written_stays_in_memory_until_it_has_its_index),
         cmocka_unit_test(
             a_conversion_ends_although_writers_are_faster_and_each_writer_gets_its_turn),
+        cmocka_unit_test(after_one_large_write_the_conversion_starts_again_and_writes_pass),
         cmocka_unit_test(after_too_large_a_write_the_conversion_starts_again_and_all_writes_wait),
         cmocka_unit_test(a_script_that_does_not_declare_the_key_passes_the_conversion),
         cmocka_unit_test(a_conversion_ends_although_such_scripts_continue),
