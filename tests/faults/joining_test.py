@@ -1,6 +1,7 @@
 """Nodes join by the address of any member, and leave when they exceed the node-max-file."""
 
 import os
+import shutil
 import signal
 import time
 
@@ -175,6 +176,69 @@ def test_empty_nodes_join_the_cluster_that_a_former_member_has_recovered():
         wait_for_voters(cluster, 1, 2, 3, 4)
         same(cluster.on_leader("GET", "k"), b"old")
         assert all("no longer waits" not in cluster[number].log() for number in (1, 2, 3))
+
+
+def test_empty_nodes_join_a_restored_cluster_whose_log_is_behind_the_one_that_they_have_met(
+        tmp_path):
+    with Cluster(3, count=4) as cluster:
+        same(cluster.on_leader("SET", "k", "old"), b"OK")
+        run(ADMIN, "backup", "-u", f"redis://{cluster.address(1)}", tmp_path / "backup")
+        for number in (2, 3, 1, 2, 3, 1):
+            cluster.transfer(number)
+        for number in (2, 3):
+            cluster.kill(number)
+        for number in (2, 3):
+            empty_node(cluster, number, [1, 2, 3])
+            wait_for_line(cluster[number], "node 1, which belongs to a cluster")
+        cluster.kill(1)
+        shutil.rmtree(cluster[1].data)
+        run(ADMIN, "restore", tmp_path / "backup", "--dir", cluster[1].data)
+        cluster.start(1)
+        wait_for_voters(cluster, 1, 2, 3)
+        same(cluster.on_leader("GET", "k"), b"old")
+
+
+def test_a_node_that_has_met_a_cluster_prevents_the_founding_of_another_one():
+    with Cluster(1, count=3) as cluster:
+        waiting = cluster.make(3, [2, 3], join=seeds(cluster, 1), shards=2)  # It cannot join.
+        waiting.start(wait=False)
+        wait_for_line(waiting, "Node 1 at")
+        cluster.kill(1)
+        for founders, directives in (([2, 3], {}), ([2], {"join": seeds(cluster, 3)})):
+            founder = cluster.make(2, founders, shards=2, **directives)
+            founder.start(wait=False)
+            wait_for_line(founder, "has met an older cluster")
+            assert "founded cluster" not in founder.log()
+            cluster.kill(2)
+
+
+@pytest.mark.parametrize("number, directives, text", [
+    (2, {"cluster_secret": "typo"}, "different cluster-secret"),
+    (2, {"memory_only": "yes"}, "memory-only must be the same"),
+    (1, {}, "another node has the same number"),
+], ids=["secret", "mode", "number"])
+def test_no_cluster_is_founded_beside_a_seed_that_refuses(number, directives, text):
+    with Cluster(1) as old, Cluster(1, count=2, start=False) as new:
+        founder = new.make(number, [number], join=seeds(old, 1), **directives)
+        founder.start(wait=False)
+        wait_for_line(founder, text)
+        assert "founded cluster" not in founder.log()
+
+
+def test_an_old_answer_of_an_empty_seed_permits_no_founding(tmp_path):
+    limit = tmp_path / "limit"
+    limit.write_text("3\n")
+    with Cluster(1, count=3, start=False) as cluster:
+        join(cluster, 2, 1)
+        founder = cluster.make(1, [1], join=seeds(cluster, 2), node_max_file=limit)
+        founder.start(wait=False)
+        wait_for_line(founder, "node 2, which belongs to no cluster")
+        cluster.kill(2)  # It may return with another volume.
+        notes = founder.log().count("A new one needs")
+        wait_for(lambda: founder.log().count("A new one needs") > notes, SECONDS)
+        limit.write_text("2\n")
+        wait_for_line(founder, "Node 2 may have the data")
+        assert "founded cluster" not in founder.log()
 
 
 def test_no_cluster_is_founded_until_each_node_that_may_have_data_has_answered(tmp_path):

@@ -164,8 +164,11 @@ static void check_invitation(const struct formation_wait *wait, const struct for
                              struct buf *refusal)
 {
     const struct identity *identity = wait->options.identity;
+    uint64_t awaited = peers_awaited_cluster(wait->options.peers);
     if (formation->store_id != identity->store_id)
         buf_append_string(refusal, "the request is for another data directory");
+    else if (formation->founds && awaited != 0 && awaited != formation->cluster_id)
+        buf_printf(refusal, "this node waits for the older cluster %016llx", (ull)awaited);
     else if (formation->shards != wait->options.shards)
         buf_printf(refusal, "this node is configured with shards %u, the cluster has %u",
                    wait->options.shards, formation->shards);
@@ -279,6 +282,7 @@ bool formation_may_found_cluster(const struct formation_wait *wait)
 {
     uint64_t self = wait->options.identity->node_id, silent;
     if (wait->options.identity->cluster_id != 0 || wait->listed.at[0].node != self ||
+        peers_awaited_cluster(wait->options.peers) != 0 ||
         peers_may_have_cluster(wait->options.peers) || find_silent_node(wait, &silent))
         return false;
     for (uint32_t i = 0; i < wait->listed.count; i++) {
@@ -391,8 +395,8 @@ static void log_listed_nodes(struct formation_wait *wait, uint64_t boot_us)
     log_write(
         options->log, LOG_LEVEL_NOTICE,
         "Waiting for a cluster. A new one needs all nodes of the directive cluster. If they have "
-        "met an older cluster, each of its members must answer without data. If one is gone for "
-        "good, stop all waiting nodes, and start them again");
+        "met an older cluster, each of its members must answer with an empty directory. If one is "
+        "gone for good, stop all waiting nodes, and start them again");
     log_seeds(wait);
     if (wait->listed.at[0].node == options->identity->node_id)
         log_silent_node(wait);
@@ -421,10 +425,8 @@ static void forget_lost_cluster(struct formation_wait *wait, uint64_t boot_us)
         return;
     wait->checked_us = boot_us;
     struct node_max node_max = read_node_max(options);
-    const struct peers_evidence evidence = {
-        .last_volume = node_max.knows_volumes ? node_max.with_data : 0,
-        .is_founder = wait->listed.at[0].node == options->identity->node_id};
-    uint64_t lost = peers_forget_lost_cluster(options->peers, &evidence);
+    uint64_t lost =
+        peers_forget_lost_cluster(options->peers, node_max.knows_volumes ? node_max.with_data : 0);
     if (lost != 0)
         log_write(options->log, LOG_LEVEL_WARNING,
                   "Formation: no member of cluster %016llx has its data any more, so this node no "

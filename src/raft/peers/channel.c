@@ -156,6 +156,10 @@ void peers_close_link(struct peers *peers, struct peer *peer, enum peers_channel
     log_closed_link(peers, peer, link);
     if (at == PEERS_CONTROL && link->state != LINK_UP && has_failed(link))
         claims_note_failed_dial(peers, peer);
+    if (peer_is_seed(peer) && link->reason != LINK_DROPPED)
+        peer->claims.is_refusing = link->state != LINK_CONNECTING &&
+                                   link->verdict != HELLO_INTRODUCED &&
+                                   link->verdict != HELLO_SAME_NODE;
     peers_schedule_dial(peers, peer, channel);
     link_free(link);
 }

@@ -129,6 +129,14 @@ static enum hello_verdict verdict_of_invalid(struct bytes greeting)
     return hello_has_other_protocol(greeting) ? HELLO_PROTOCOL_DIFFERS : HELLO_INVALID;
 }
 
+static enum hello_verdict verdict_of_own_number(const struct peers *peers,
+                                                const struct hello *hello)
+{
+    if (hello->to_node != 0)
+        return HELLO_INVALID;
+    return hello->from_store == peers->self.store_id ? HELLO_SAME_NODE : HELLO_NUMBER_IN_USE;
+}
+
 enum hello_verdict handshake_check_before_proof(const struct peers *peers,
                                                 const struct hello *hello)
 {
@@ -148,7 +156,7 @@ static void on_hello(struct peers *peers, struct link *link, struct bytes payloa
     if (peer != NULL && has_newer_link(peers, peer, &hello))
         verdict = HELLO_STALE;
     if (is_valid && hello.from_node == peers->self.node)
-        verdict = hello.to_node == 0 ? HELLO_SAME_NODE : HELLO_INVALID;
+        verdict = verdict_of_own_number(peers, &hello);
     if (verdict != HELLO_WELCOME) {
         refuse_greeting(peers, link, &hello, verdict);
         return;
@@ -278,7 +286,10 @@ enum hello_verdict handshake_check_member(struct peers *peers, const struct hell
     if (verdict == HELLO_EPOCH_DIFFERS && hello->epoch > peers->newest_epoch &&
         may_end_epoch(peers, hello))
         peers->newest_epoch = hello->epoch;
-    return verdict;
+    bool is_accepted = verdict == HELLO_WELCOME || verdict == HELLO_INTRODUCED;
+    return is_accepted && hello->cluster_id == 0 && peers_awaited_cluster(peers) != 0
+               ? HELLO_AWAITS_CLUSTER
+               : verdict;
 }
 
 enum hello_verdict handshake_check_dialler(struct peers *peers, const struct hello *hello,
@@ -385,7 +396,8 @@ static void on_verdict(struct peers *peers, struct link *link, struct bytes payl
     struct peer *peer = peers_find(peers, link->node);
     enum hello_verdict verdict = (enum hello_verdict)content.data[0];
     if (peer_is_seed(peer)) {
-        if (verdict == HELLO_INTRODUCED && hello_check(&hello, &peers->self) == HELLO_WELCOME)
+        bool is_answer = verdict == HELLO_INTRODUCED || verdict == HELLO_AWAITS_CLUSTER;
+        if (is_answer && hello_check(&hello, &peers->self) == HELLO_WELCOME)
             seeds_record_answer(peers, peer, &hello, view);
         fail_with_verdict(link, LINK_REFUSED_BY_PEER, verdict);
         return;
@@ -513,6 +525,9 @@ void handshake_continue(struct peers *peers, struct link *link)
     ASSERT(link->state != LINK_UP);
     if (link->deadline_us == 0)
         link->deadline_us = peers->now.boot_us + HANDSHAKE_US;
+    /* Frames that have waited during a pause of this node may no longer be true. */
+    if (peers->now.boot_us >= link->deadline_us)
+        link_fail(link, LINK_TIMED_OUT, NULL);
     if (link->state == LINK_CONNECTING && link->reason == LINK_OK) {
         if (link->is_dialler)
             finish_connect(peers, link);
@@ -521,8 +536,7 @@ void handshake_continue(struct peers *peers, struct link *link)
     }
     if (link->state == LINK_SECURING && link->reason == LINK_OK)
         continue_tls(peers, link);
-    if (link->state == LINK_GREETING || link->state == LINK_PROVING)
+    if ((link->state == LINK_GREETING || link->state == LINK_PROVING) &&
+        link->reason != LINK_TIMED_OUT)
         read_frames(peers, link);
-    if (link->state != LINK_UP && peers->now.boot_us >= link->deadline_us)
-        link_fail(link, LINK_TIMED_OUT, NULL);
 }

@@ -82,13 +82,16 @@ const char *hello_verdict_text(enum hello_verdict verdict)
             "the dialling node has another store id than the member; a new node needs a new number",
         [HELLO_DIAL_REQUEST] = "dial request: the node with the smaller id dials",
         [HELLO_STALE] = "a newer link exists",
-        [HELLO_SECRET_DIFFERS] = "different cluster-secret",
+        [HELLO_SECRET_DIFFERS] = "different cluster-secret: all nodes need the same one",
         [HELLO_RETRY] = "new member: dial again",
-        [HELLO_RUNS_TWICE] = "another process runs with a copy of the same data directory",
+        [HELLO_RUNS_TWICE] =
+            "another process runs with a copy of the same data directory: stop one of them",
         [HELLO_MODE_DIFFERS] = "memory-only must be the same on all nodes",
         [HELLO_EPOCH_DIFFERS] = "different epochs: the node with the older one discards its data",
         [HELLO_INTRODUCED] = "a seed gets no link",
-        [HELLO_SAME_NODE] = "this is the node itself, or another one with the same number",
+        [HELLO_SAME_NODE] = "this is the node itself",
+        [HELLO_NUMBER_IN_USE] = "another node has the same number: a new node needs an unused one",
+        [HELLO_AWAITS_CLUSTER] = "one of the nodes has met an older cluster, and waits for it",
     };
     return verdict < HELLO_VERDICTS ? texts[verdict] : "unknown reason";
 }

@@ -61,6 +61,8 @@ enum hello_verdict {
     HELLO_EPOCH_DIFFERS = 14,
     HELLO_INTRODUCED = 15, /* no link: the acceptor was dialled as a seed */
     HELLO_SAME_NODE = 16,
+    HELLO_NUMBER_IN_USE = 17,  /* another node at the address of a seed has the dialler's number */
+    HELLO_AWAITS_CLUSTER = 18, /* neither node has a cluster, but one of them has met one */
     HELLO_VERDICTS,
 };
 

@@ -115,7 +115,8 @@ struct lost_link {
 /* A membership view that another node has sent in a handshake. It is applied at the end of the
  * tick. */
 struct received_view {
-    uint64_t sender;
+    uint64_t sender, cluster_id;
+    bool has_leader;
     struct peers_view view;
     struct members members;
 };
@@ -147,6 +148,9 @@ struct peer_claims {
     uint64_t rival_until_us; /* see peers_find_rival */
     uint64_t cluster_id, greeted_us; /* of the last handshake with a valid proof; 0: none */
     uint64_t seed_node; /* only of a seed: the number of the node that has answered; 0: none */
+    /* Only of a seed: the last dial has reached a process, which has not agreed to a new cluster.
+     */
+    bool is_refusing;
 };
 
 /* The identity of the peer in the last peers_wire_handshake. */
@@ -162,6 +166,7 @@ struct peer {
     struct peers_member reported; /* the member record in a newer view of another node */
     /* The position of the view that `reported` is from; last_index 0: none. */
     struct peers_view reported_at;
+    uint64_t reported_cluster_id; /* of that view */
     struct peer_claims claims;
     struct channel channels[PEERS_CHANNELS];
     struct peer_watch watch;
@@ -222,7 +227,7 @@ struct peers {
     struct peers_view view; /* the membership view of this node's own log */
     struct received_view *views[VIEWS_MAX];
     size_t view_count;
-    uint64_t met_cluster_id; /* of the first view that this node has stored without a cluster */
+    uint64_t met_cluster_id; /* see peers_awaited_cluster */
 
     struct listeners listeners;
     bool is_listening;
@@ -284,6 +289,7 @@ void peers_delete(struct peers *peers, struct peer *peer); /* closes its links a
 void peers_update_member(struct peers *peers, struct peer *peer);
 /* The part of peers_update_member that closes no link. */
 void peers_update_address(const struct peers *peers, struct peer *peer);
+void peers_close_links_without_cluster(struct peers *peers);
 /* Returns whether this node dials the peer. Of two nodes, the one with the smaller id dials. */
 static inline bool peers_is_dialler(const struct peers *peers, const struct peer *peer)
 {

@@ -66,6 +66,25 @@ static bool has_other_cluster(const struct peers *peers, const struct peer *peer
            link->cluster_id != peers->self.cluster_id;
 }
 
+static bool has_no_cluster(const struct peers *peers, const struct peer *peer,
+                           const struct link *link)
+{
+    (void)peers;
+    (void)peer;
+    return link->state == LINK_UP && link->cluster_id == 0;
+}
+
+void peers_close_links_without_cluster(struct peers *peers)
+{
+    for (size_t i = 0; i < peers->peer_count; i++)
+        close_links_if(peers, peers->peers[i], has_no_cluster);
+}
+
+uint64_t peers_awaited_cluster(const struct peers *peers)
+{
+    return peers->self.cluster_id == 0 ? peers->met_cluster_id : 0;
+}
+
 struct peer *peers_add(struct peers *peers, uint64_t node)
 {
     size_t at = find_position(peers, node);

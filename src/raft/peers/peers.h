@@ -242,18 +242,18 @@ uint64_t peers_node_at(const struct peers *peers, size_t at); /* node id; ordere
 void peers_add_seed(struct peers *peers, const struct member *address);
 /* Sets whether this node asks for a place in each handshake. Only then are the seeds dialled. */
 void peers_set_applying(struct peers *peers, bool is_applying);
-/* Returns true if a seed or an answering peer belongs to a cluster, or a seed was not tried yet. */
+/* Returns true if a seed or an answering peer belongs to a cluster, if a seed was not tried yet, or
+ * if a process at its address refuses this node or stays silent. */
 bool peers_may_have_cluster(const struct peers *peers);
-/* Returns whether the node with this number has answered at the address of a seed. */
+/* Returns whether the node with this number has just answered at the address of a seed. */
 bool peers_has_seed_answered(const struct peers *peers, uint64_t node);
-struct peers_evidence {
-    uint64_t last_volume; /* Nodes with higher numbers have no data. 0: any node may have some. */
-    bool is_founder;      /* This node would found the next cluster. */
-};
-/* A node without a cluster remembers the members of the cluster that it has met, and accepts no
- * other directories for them. If none of these members can have the data any more, this function
- * forgets the cluster, and returns its id. Otherwise it returns 0. */
-uint64_t peers_forget_lost_cluster(struct peers *peers, const struct peers_evidence *evidence);
+/* Returns the id of the cluster that this node has met while it has none, or 0. The node then
+ * accepts no other directories for the members, and no link with a node without a cluster. */
+uint64_t peers_awaited_cluster(const struct peers *peers);
+/* If no member of a cluster that this node has met can have data any more, forgets them all, and
+ * returns the id of the awaited one. Otherwise returns 0. Nodes with higher numbers than
+ * last_volume have no data; 0: any node may have some. */
+uint64_t peers_forget_lost_cluster(struct peers *peers, uint64_t last_volume);
 /* Returns the number and the address of a node that has just applied, once for each handshake. It
  * may be a member already. */
 bool peers_take_new_node(struct peers *peers, struct member *out);

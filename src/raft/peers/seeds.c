@@ -6,7 +6,6 @@
  * the handshake with the other peers. */
 #include <stdio.h>
 
-#include "base/codec/cluster_id.h"
 #include "raft/peers/internal.h"
 
 enum { APPLICATION_US = 3 * DIAL_MAX_US }; /* A new node that still runs has dialled again. */
@@ -42,7 +41,7 @@ bool peers_may_have_cluster(const struct peers *peers)
     }
     for (size_t i = peers_count(peers); i < peers->peer_count; i++) {
         const struct peer *seed = peers->peers[i];
-        if (seed->claims.cluster_id != 0 || seed->error[0] == 0)
+        if (seed->claims.cluster_id != 0 || seed->claims.is_refusing || seed->error[0] == 0)
             return true;
     }
     return false;
@@ -51,7 +50,7 @@ bool peers_may_have_cluster(const struct peers *peers)
 bool peers_has_seed_answered(const struct peers *peers, uint64_t node)
 {
     for (size_t i = peers_count(peers); i < peers->peer_count; i++) {
-        if (peers->peers[i]->claims.seed_node == node)
+        if (peers->peers[i]->claims.seed_node == node && is_answering(peers, peers->peers[i]))
             return true;
     }
     return false;
@@ -88,41 +87,37 @@ void seeds_record_answer(struct peers *peers, struct peer *seed, const struct he
 /* ---- a cluster that no longer exists ---- */
 
 /* An old answer proves nothing, because the node may have joined the cluster since. Another cluster
- * may have the data, too: that of a recovery has a related id, and that of a restore any id. */
-static bool may_have_data(struct peers *peers, uint64_t node, const struct peers_evidence *evidence)
+ * may have the data, too: that of a recovery or a restore. */
+static bool may_have_data(const struct peers *peers, uint64_t node, uint64_t last_volume)
 {
     const struct peer *peer = peers_find(peers, node);
-    if (!is_answering(peers, peer))
-        return evidence->last_volume == 0 || node <= evidence->last_volume;
-    uint64_t id = peer->claims.cluster_id;
-    return id == peers->met_cluster_id || cluster_ids_are_related(id, peers->met_cluster_id) ||
-           (id != 0 && evidence->is_founder);
+    if (is_answering(peers, peer))
+        return peer->claims.cluster_id != 0;
+    return last_volume == 0 || node <= last_volume;
 }
 
-static bool is_met_cluster_lost(struct peers *peers, const struct peers_evidence *evidence)
+static bool are_met_clusters_lost(const struct peers *peers, uint64_t last_volume)
 {
     for (size_t i = 0; i < peers->peer_count; i++) {
         const struct peer *peer = peers->peers[i];
-        bool had_cluster = peer->claims.cluster_id == peers->met_cluster_id;
+        bool had_cluster = peer->claims.cluster_id != 0;
         uint64_t node = peer_is_seed(peer) ? peer->claims.seed_node : peer->member.node;
         if ((had_cluster && is_answering(peers, peer)) ||
             ((had_cluster || peer->reported_at.last_index != 0) &&
-             may_have_data(peers, node, evidence)))
+             may_have_data(peers, node, last_volume)))
             return false;
     }
     return true;
 }
 
-uint64_t peers_forget_lost_cluster(struct peers *peers, const struct peers_evidence *evidence)
+uint64_t peers_forget_lost_cluster(struct peers *peers, uint64_t last_volume)
 {
     ASSERT(peers->self.cluster_id == 0);
     uint64_t lost = peers->met_cluster_id;
-    if (lost == 0 || peers->view_count > 0 || !is_met_cluster_lost(peers, evidence))
+    if (lost == 0 || peers->view_count > 0 || !are_met_clusters_lost(peers, last_volume))
         return 0;
-    for (size_t i = 0; i < peers->peer_count; i++) {
-        if (peers->peers[i]->claims.cluster_id == lost)
-            peers->peers[i]->claims.cluster_id = 0;
-    }
+    for (size_t i = 0; i < peers->peer_count; i++)
+        peers->peers[i]->claims.cluster_id = 0;
     peers_drop_views(peers);
     return lost;
 }

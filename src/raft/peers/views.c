@@ -42,11 +42,12 @@ bool peers_store_view(struct peers *peers, const struct hello *sender,
     if (at == peers->view_count)
         peers->views[peers->view_count++] = mem_alloc(sizeof(struct received_view));
     struct received_view *received = peers->views[at];
-    *received = (struct received_view){
-        .sender = sender->from_node, .view = *view, .members = *view->members};
+    *received = (struct received_view){.sender = sender->from_node,
+                                       .cluster_id = sender->cluster_id,
+                                       .has_leader = sender->has_leader,
+                                       .view = *view,
+                                       .members = *view->members};
     received->view.members = &received->members;
-    if (peers->self.cluster_id == 0 && peers->met_cluster_id == 0)
-        peers->met_cluster_id = sender->cluster_id;
     return has_member(view, sender->from_node, sender->from_store);
 }
 
@@ -86,6 +87,23 @@ static struct peer *add_peer_from_view(struct peers *peers, const struct receive
     return peers_add(peers, member->node);
 }
 
+static uint64_t preferred_cluster(const struct peers *peers)
+{
+    return peers->self.cluster_id != 0 ? peers->self.cluster_id : peers->met_cluster_id;
+}
+
+/* The positions in the logs of two clusters cannot be compared: a restored cluster may be far
+ * behind the one that it replaces. */
+static bool has_better_report(const struct peers *peers, const struct peer *peer,
+                              const struct received_view *received)
+{
+    if (peer->reported_at.last_index == 0)
+        return false;
+    if (peer->reported_cluster_id != received->cluster_id)
+        return received->cluster_id != preferred_cluster(peers);
+    return view_is_newer(&peer->reported_at, &received->view);
+}
+
 static void apply_reported_member(struct peers *peers, const struct received_view *received,
                                   const struct member *member)
 {
@@ -95,8 +113,9 @@ static void apply_reported_member(struct peers *peers, const struct received_vie
     struct peer *peer = peers_find(peers, member->node);
     if (peer == NULL)
         peer = add_peer_from_view(peers, received, member);
-    if (peer == NULL || view_is_newer(&peer->reported_at, &received->view))
+    if (peer == NULL || has_better_report(peers, peer, received))
         return;
+    peer->reported_cluster_id = received->cluster_id;
     peer->reported_at = received->view;
     peer->reported_at.members = NULL;
     peer->reported = (struct peers_member){.node = member->node,
@@ -107,15 +126,49 @@ static void apply_reported_member(struct peers *peers, const struct received_vie
     peers_update_member(peers, peer);
 }
 
+static void drop_report(struct peers *peers, struct peer *peer)
+{
+    peer->reported_at = (struct peers_view){0};
+    if (peer->is_listed)
+        peers_update_member(peers, peer);
+    else
+        peers_delete(peers, peer);
+}
+
+/* A node without a cluster waits for the first one that it meets, or for a later one with a leader.
+ * It keeps the members of both, because any of them may have the data (seeds.c). */
+static void meet_cluster(struct peers *peers, const struct received_view *received)
+{
+    if (peers->self.cluster_id != 0 || received->cluster_id == 0 ||
+        (peers->met_cluster_id != 0 && !received->has_leader))
+        return;
+    peers->met_cluster_id = received->cluster_id;
+    peers_close_links_without_cluster(peers);
+}
+
+static void drop_reports_of_other_clusters(struct peers *peers)
+{
+    for (size_t i = peers->peer_count; i-- > 0;) {
+        struct peer *peer = peers->peers[i];
+        if (peer->reported_at.last_index != 0 &&
+            peer->reported_cluster_id != peers->self.cluster_id)
+            drop_report(peers, peer);
+    }
+    peers->met_cluster_id = 0;
+}
+
 void peers_apply_views(struct peers *peers)
 {
     for (size_t i = 0; i < peers->view_count; i++) {
         struct received_view *received = peers->views[i];
+        meet_cluster(peers, received);
         for (uint32_t at = 0; at < received->members.count; at++)
             apply_reported_member(peers, received, &received->members.at[at]);
         mem_free(received);
     }
     peers->view_count = 0;
+    if (peers->self.cluster_id != 0 && peers->met_cluster_id != 0)
+        drop_reports_of_other_clusters(peers);
 }
 
 /* ---- expiry ---- */
@@ -125,14 +178,9 @@ static void expire_views(struct peers *peers, const struct peers_view *position)
 {
     for (size_t i = peers->peer_count; i-- > 0;) {
         struct peer *peer = peers->peers[i];
-        if (peer->reported_at.last_index == 0 ||
-            (position != NULL && view_is_newer(&peer->reported_at, position)))
-            continue;
-        peer->reported_at = (struct peers_view){0};
-        if (peer->is_listed)
-            peers_update_member(peers, peer);
-        else
-            peers_delete(peers, peer);
+        if (peer->reported_at.last_index != 0 &&
+            (position == NULL || !view_is_newer(&peer->reported_at, position)))
+            drop_report(peers, peer);
     }
 }
 
