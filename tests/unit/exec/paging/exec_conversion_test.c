@@ -313,7 +313,7 @@ static void only_writes_beyond_the_credit_and_its_reserve_wait_for_a_paused_conv
         passed += 1 + write_until_stopped(f, 100 << 10);
         assert_true(passed < TURNS_MAX);
     }
-    assert_in_range(passed, 42, 44); /* two attempts, each with a little more than 2 MiB */
+    assert_int_equal(passed, 52); /* the last one exceeds 5 MiB */
     assert_string_equal(call(f, &f->b, "HGET v first"), "$1\r\n2\r\n");
     assert_string_equal(call(f, &f->b, "HSET other f 1"), ":1\r\n");
     assert_string_equal(call(f, &f->b, "EXPIRE v 1000"), ":1\r\n");
@@ -381,9 +381,16 @@ static void after_one_large_write_the_conversion_starts_again_and_writes_pass(vo
     exec_set_limits(f->box.exec, f->box.limits);
     struct prng prng = prng_init(1);
     struct buf line = {0};
+    const struct id_list *indexes = &cache_of(f)->unfinished;
+    uint64_t first_id = indexes->ids[0];
     call(f, &f->a, write_of_size(&line, &prng, 8 << 20));
     buf_free(&line);
-    box_turns(&f->box, 10);
+    f->box.holds_readers = false;
+    while (indexes->count == 0 || indexes->ids[indexes->count - 1] == first_id) {
+        assert_int_equal(count_builds(f), 0);
+        box_turn(&f->box);
+    }
+    f->box.holds_readers = true;
     assert_string_equal(call(f, &f->a, "HSET v first 3"), ":0\r\n");
     assert_int_equal(count_builds(f), 0);
     wait_for_builds(f, 1);
