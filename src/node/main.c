@@ -25,9 +25,11 @@ enum { EARLY_ERROR_SIZE = 8192 }; /* enough for a path and an explanation */
 /* Options that jemalloc reads at its start. The batch of a flush is one buffer of many megabytes.
  * By default jemalloc returns such a buffer to the kernel immediately, and the next flush has to
  * get its pages again. With one arena, the loop can use the pages that helper threads have freed.
- */
+ * A slab for values of 4 KB would hold only one of them, and most allocations would be slow. So the
+ * round sizes get eight places in a slab, like most other sizes. */
 extern const char *malloc_conf;
-const char *malloc_conf = "oversize_threshold:0,narenas:1";
+const char *malloc_conf = "oversize_threshold:0,narenas:1,"
+                          "slab_sizes:2048-2048:4|4096-4096:8|8192-8192:16";
 
 static void print_line(FILE *to, struct bytes text)
 {
