@@ -225,6 +225,39 @@ def test_no_cluster_is_founded_beside_a_seed_that_refuses(number, directives, te
         assert "founded cluster" not in founder.log()
 
 
+def test_a_founder_dials_its_seeds_again_after_a_pause(tmp_path):
+    limit = tmp_path / "limit"
+    with Cluster(1, count=2, start=False) as cluster:
+        founder = cluster.make(2, [2], join=seeds(cluster, 1), node_max_file=limit)
+        founder.start(wait=False)
+        wait_for_line(founder, "of the directive join")  # The seed is down.
+        cluster.pause(2)
+        cluster.start(1)
+        cluster.pause(1)
+        limit.write_text("1\n")
+        time.sleep(1.5)  # The founder dials each second.
+        notes = founder.log().count("A new one needs")
+        cluster.resume(2)
+        wait_for(lambda: founder.log().count("A new one needs") > notes, SECONDS)
+        assert "founded cluster" not in founder.log()
+
+
+def test_a_waiting_node_does_not_wait_for_a_member_that_was_removed(tmp_path):
+    limit = tmp_path / "limit"
+    limit.write_text("2\n")
+    with Cluster(2, count=3, node_max_file=limit) as cluster:
+        cluster.transfer(1)
+        join(cluster, 3, 1)
+        wait_for_line(cluster[3], "Node 2 at")
+        limit.write_text("1\n")
+        wait_for_voters(cluster, 1)
+        cluster.kill(2)
+        time.sleep(2)  # The node dials each second.
+        cluster.kill(1)
+        cluster.make(1, [1], join=seeds(cluster, 3)).start(wait=False)
+        wait_for_line(cluster[1], "founded cluster")
+
+
 def test_an_old_answer_of_an_empty_seed_permits_no_founding(tmp_path):
     limit = tmp_path / "limit"
     limit.write_text("3\n")

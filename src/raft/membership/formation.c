@@ -262,6 +262,12 @@ static struct node_max read_node_max(const struct formation_options *options)
     return cluster_list_read_node_max(disk_read_only(), options->node_max_file, &ignored);
 }
 
+static uint64_t read_last_volume(const struct formation_options *options)
+{
+    struct node_max node_max = read_node_max(options);
+    return node_max.knows_volumes ? node_max.with_data : 0;
+}
+
 /* Returns true if a node that is not listed may have a cluster. *node is its number, or 0 if the
  * node-max-file has none. */
 static bool find_silent_node(const struct formation_wait *wait, uint64_t *node)
@@ -381,6 +387,16 @@ static void log_silent_node(const struct formation_wait *wait)
                   (ull)node);
 }
 
+static void log_node_with_data(const struct formation_options *options)
+{
+    uint64_t node = peers_find_node_with_data(options->peers, read_last_volume(options));
+    if (node != 0 && peers_awaited_cluster(options->peers) != 0)
+        log_write(options->log, LOG_LEVEL_NOTICE,
+                  "Waiting for a cluster. This node has met one, and joins no new one while node "
+                  "%llu is silent or belongs to a cluster",
+                  (ull)node);
+}
+
 /* Logs every few seconds what is known about each listed node, so that an operator sees which node
  * is missing. */
 static void log_listed_nodes(struct formation_wait *wait, uint64_t boot_us)
@@ -397,6 +413,7 @@ static void log_listed_nodes(struct formation_wait *wait, uint64_t boot_us)
         "Waiting for a cluster. A new one needs all nodes of the directive cluster. If they have "
         "met an older cluster, each of its members must answer with an empty directory. If one is "
         "gone for good, stop all waiting nodes, and start them again");
+    log_node_with_data(options);
     log_seeds(wait);
     if (wait->listed.at[0].node == options->identity->node_id)
         log_silent_node(wait);
@@ -424,9 +441,7 @@ static void forget_lost_cluster(struct formation_wait *wait, uint64_t boot_us)
     if (options->identity->cluster_id != 0 || boot_us - wait->checked_us < CHECK_PERIOD_US)
         return;
     wait->checked_us = boot_us;
-    struct node_max node_max = read_node_max(options);
-    uint64_t lost =
-        peers_forget_lost_cluster(options->peers, node_max.knows_volumes ? node_max.with_data : 0);
+    uint64_t lost = peers_forget_lost_cluster(options->peers, read_last_volume(options));
     if (lost != 0)
         log_write(options->log, LOG_LEVEL_WARNING,
                   "Formation: no member of cluster %016llx has its data any more, so this node no "

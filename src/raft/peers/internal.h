@@ -148,8 +148,7 @@ struct peer_claims {
     uint64_t rival_until_us; /* see peers_find_rival */
     uint64_t cluster_id, greeted_us; /* of the last handshake with a valid proof; 0: none */
     uint64_t seed_node; /* only of a seed: the number of the node that has answered; 0: none */
-    /* Only of a seed: the last dial has reached a process, which has not agreed to a new cluster.
-     */
+    /* Only of a seed: its last dial has reached a process that did not agree to a new cluster. */
     bool is_refusing;
 };
 
@@ -315,6 +314,8 @@ static inline bool peer_is_seed(const struct peer *peer)
     return peer->member.node >= PEERS_FIRST_SEED;
 }
 bool seeds_are_needed(const struct peers *peers);
+/* Marks each seed as not tried. During a pause of this node, it may have got a cluster. */
+void seeds_forget_dials(struct peers *peers);
 /* REQUIRES for both: the other node has proved that it has the secret. */
 void seeds_record_answer(struct peers *peers, struct peer *seed, const struct hello *challenge,
                          struct peers_view view);

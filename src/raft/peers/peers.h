@@ -250,9 +250,11 @@ bool peers_has_seed_answered(const struct peers *peers, uint64_t node);
 /* Returns the id of the cluster that this node has met while it has none, or 0. The node then
  * accepts no other directories for the members, and no link with a node without a cluster. */
 uint64_t peers_awaited_cluster(const struct peers *peers);
-/* If no member of a cluster that this node has met can have data any more, forgets them all, and
- * returns the id of the awaited one. Otherwise returns 0. Nodes with higher numbers than
- * last_volume have no data; 0: any node may have some. */
+/* Returns a member of a cluster that this node has met which may still have data, or 0. Nodes with
+ * higher numbers than last_volume have no data; 0: any node may have some. */
+uint64_t peers_find_node_with_data(const struct peers *peers, uint64_t last_volume);
+/* If there is no such member, forgets these clusters, and returns the id of the awaited one.
+ * Otherwise returns 0. */
 uint64_t peers_forget_lost_cluster(struct peers *peers, uint64_t last_volume);
 /* Returns the number and the address of a node that has just applied, once for each handshake. It
  * may be a member already. */

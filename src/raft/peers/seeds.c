@@ -33,6 +33,14 @@ static bool is_answering(const struct peers *peers, const struct peer *peer)
            peers->now.boot_us - peer->claims.greeted_us < APPLICATION_US;
 }
 
+static bool seed_may_have_cluster(const struct peers *peers, const struct peer *seed)
+{
+    const struct link *link = seed->channels[PEERS_CONTROL].link;
+    bool is_connected = link != NULL && link->state != LINK_CONNECTING;
+    return seed->claims.cluster_id != 0 || seed->claims.is_refusing || seed->error[0] == 0 ||
+           (is_connected && !is_answering(peers, seed));
+}
+
 bool peers_may_have_cluster(const struct peers *peers)
 {
     for (size_t i = 0; i < peers_count(peers); i++) {
@@ -40,8 +48,7 @@ bool peers_may_have_cluster(const struct peers *peers)
             return true;
     }
     for (size_t i = peers_count(peers); i < peers->peer_count; i++) {
-        const struct peer *seed = peers->peers[i];
-        if (seed->claims.cluster_id != 0 || seed->claims.is_refusing || seed->error[0] == 0)
+        if (seed_may_have_cluster(peers, peers->peers[i]))
             return true;
     }
     return false;
@@ -54,6 +61,19 @@ bool peers_has_seed_answered(const struct peers *peers, uint64_t node)
             return true;
     }
     return false;
+}
+
+void seeds_forget_dials(struct peers *peers)
+{
+    for (size_t i = peers_count(peers); i < peers->peer_count; i++) {
+        struct peer *seed = peers->peers[i];
+        struct link *link = seed->channels[PEERS_CONTROL].link;
+        if (link != NULL) {
+            link_fail(link, LINK_DROPPED, NULL);
+            peers_close_link(peers, seed, PEERS_CONTROL);
+        }
+        seed->error[0] = 0;
+    }
 }
 
 bool seeds_are_needed(const struct peers *peers)
@@ -96,7 +116,7 @@ static bool may_have_data(const struct peers *peers, uint64_t node, uint64_t las
     return last_volume == 0 || node <= last_volume;
 }
 
-static bool are_met_clusters_lost(const struct peers *peers, uint64_t last_volume)
+uint64_t peers_find_node_with_data(const struct peers *peers, uint64_t last_volume)
 {
     for (size_t i = 0; i < peers->peer_count; i++) {
         const struct peer *peer = peers->peers[i];
@@ -105,16 +125,16 @@ static bool are_met_clusters_lost(const struct peers *peers, uint64_t last_volum
         if ((had_cluster && is_answering(peers, peer)) ||
             ((had_cluster || peer->reported_at.last_index != 0) &&
              may_have_data(peers, node, last_volume)))
-            return false;
+            return node;
     }
-    return true;
+    return 0;
 }
 
 uint64_t peers_forget_lost_cluster(struct peers *peers, uint64_t last_volume)
 {
     ASSERT(peers->self.cluster_id == 0);
     uint64_t lost = peers->met_cluster_id;
-    if (lost == 0 || peers->view_count > 0 || !are_met_clusters_lost(peers, last_volume))
+    if (lost == 0 || peers->view_count > 0 || peers_find_node_with_data(peers, last_volume) != 0)
         return 0;
     for (size_t i = 0; i < peers->peer_count; i++)
         peers->peers[i]->claims.cluster_id = 0;

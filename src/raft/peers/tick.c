@@ -346,7 +346,10 @@ static bool heartbeat_is_due(struct peers *peers)
 void peers_tick(struct peers *peers, struct turn_time now)
 {
     ASSERT(now.boot_us >= peers->now.boot_us);
+    bool was_paused = now.boot_us - peers->now.boot_us > DIAL_MAX_US;
     peers->now = now;
+    if (was_paused)
+        seeds_forget_dials(peers);
     peers->next_at = 0;
     atomic_store(&peers->keepalive.turn_us, now.boot_us);
     if (peers->resolver != NULL)

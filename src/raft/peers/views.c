@@ -146,6 +146,23 @@ static void meet_cluster(struct peers *peers, const struct received_view *receiv
     peers_close_links_without_cluster(peers);
 }
 
+/* A node without a cluster has no log that would let older views expire. */
+static void drop_removed_members(struct peers *peers, const struct received_view *received)
+{
+    if (peers->self.cluster_id != 0 || !received->has_leader)
+        return;
+    for (size_t i = peers->peer_count; i-- > 0;) {
+        struct peer *peer = peers->peers[i];
+        if (peer->reported_at.last_index == 0 ||
+            peer->reported_cluster_id != received->cluster_id ||
+            !view_is_newer(&received->view, &peer->reported_at) ||
+            members_find(&received->members, peer->member.node) != NULL)
+            continue;
+        peer->claims.cluster_id = 0;
+        drop_report(peers, peer);
+    }
+}
+
 static void drop_reports_of_other_clusters(struct peers *peers)
 {
     for (size_t i = peers->peer_count; i-- > 0;) {
@@ -162,6 +179,7 @@ void peers_apply_views(struct peers *peers)
     for (size_t i = 0; i < peers->view_count; i++) {
         struct received_view *received = peers->views[i];
         meet_cluster(peers, received);
+        drop_removed_members(peers, received);
         for (uint32_t at = 0; at < received->members.count; at++)
             apply_reported_member(peers, received, &received->members.at[at]);
         mem_free(received);
