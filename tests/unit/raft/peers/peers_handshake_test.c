@@ -39,8 +39,9 @@ static void members_link_all_channels_and_report_it(void **state)
     assert_int_equal(up->input.link.store_id, 100 + up->input.node);
     struct peers_status status = box_status(&box, 0, 1);
     assert_int_equal(status.links, PEERS_CHANNELS);
-    assert_int_equal(status.refused, 0);
     assert_string_equal(status.error, "");
+    /* After a stall, the dialler may count a dial request that its own link has superseded. */
+    assert_int_equal(box_status(&box, 1, 0).refused, 0);
 }
 
 /* Runs turns until both nodes have recorded the refusal, and checks that there is no link. */
