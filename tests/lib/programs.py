@@ -72,8 +72,8 @@ class Background:
 
 
 def text_of(file):
-    file.seek(0)
-    return file.read().decode(errors="replace")
+    """The program shares the position of the file, so a seek would make it overwrite its output."""
+    return os.pread(file.fileno(), os.fstat(file.fileno()).st_size, 0).decode(errors="replace")
 
 
 def run(program, *words, **environment):

@@ -48,7 +48,7 @@ end
 def enqueue(job, names)
   names.each do |name|
     puts name if job.perform_async(name)
-  rescue Redis::BaseConnectionError
+  rescue Redis::BaseConnectionError, Errno::ECONNRESET
     sleep 0.05 # the server restarts
   end
 end
