@@ -300,10 +300,19 @@ static void log_refused_connection(struct peers *peers, const struct link *link)
     buf_free(&why);
 }
 
+/* A node closes its dial request as soon as it has the link, even before its greeting. */
+static bool is_abandoned(const struct peers *peers, const struct peer *peer,
+                         const struct link *link)
+{
+    return (link->reason == LINK_ENDED || link->reason == LINK_BROKEN) &&
+           (link->received_bytes == 0 || (peer != NULL && peers_is_dialler(peers, peer)));
+}
+
 static void close_failed_handshake(struct peers *peers, struct link *link)
 {
     struct peer *peer = link->node == 0 ? NULL : peers_find(peers, link->node);
-    if (!link_is_routine_refusal(link) && link->verdict != HELLO_SAME_NODE) {
+    if (!link_is_routine_refusal(link) && link->verdict != HELLO_SAME_NODE &&
+        !is_abandoned(peers, peer, link)) {
         if (peer != NULL)
             peer->refused++;
         peers->counters.connections_refused++;

@@ -39,9 +39,30 @@ static void members_link_all_channels_and_report_it(void **state)
     assert_int_equal(up->input.link.store_id, 100 + up->input.node);
     struct peers_status status = box_status(&box, 0, 1);
     assert_int_equal(status.links, PEERS_CHANNELS);
+    assert_int_equal(status.refused, 0);
     assert_string_equal(status.error, "");
-    /* After a stall, the dialler may count a dial request that its own link has superseded. */
     assert_int_equal(box_status(&box, 1, 0).refused, 0);
+}
+
+/* After a stall both nodes dial, and the link of the first one replaces the request of the second
+ * one. The loop lets this happen at each step of the request. */
+static void a_dial_request_that_a_link_replaces_is_no_refusal(void **state)
+{
+    (void)state;
+    for (int lead = 0; lead < 6; lead++) {
+        box_end(&box);
+        box_begin(&box, 2);
+        box_open_all(&box);
+        for (int turn = 0; turn < lead; turn++)
+            box_turn(&box, (size_t)turn % 2);
+        box.ahead_us += 450000;
+        BOX_UNTIL(&box, box_all_linked(&box));
+        for (int turn = 0; turn < 10; turn++)
+            box_turns(&box);
+        assert_int_equal(box_status(&box, 0, 1).refused, 0);
+        assert_int_equal(peers_counters(box.nodes[0].peers).connections_refused, 0);
+        assert_false(box_logged(&box, "failed"));
+    }
 }
 
 /* Runs turns until both nodes have recorded the refusal, and checks that there is no link. */
@@ -625,6 +646,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(members_link_all_channels_and_report_it),
+        TEST(a_dial_request_that_a_link_replaces_is_no_refusal),
         TEST(another_cluster_is_refused),
         TEST(another_secret_is_refused),
         TEST(a_secret_that_is_only_longer_is_refused),
