@@ -138,6 +138,8 @@ def test_the_members_follow_the_replicas_and_clients_notice_nothing(kubelet):
             shell("helm rollback quoin 1")
             release.wait_for_size(3)
             same(release.pods(), founders)
+            shell(f"{upgrade} networkPolicy.enabled=false; helm rollback quoin 1 --no-hooks")
+            shell("kubectl get networkpolicy quoin")
             assert "quoin-scale" not in shell("kubectl get serviceaccount,role,rolebinding,job")
             shell(f"{upgrade} config.maxclients=77")
             wait_for(lambda: not release.pods().keys() & founders, SECONDS, "new pods")
