@@ -46,7 +46,7 @@ static const struct metric node_rows[] = {
     {"sick", METRIC_TEXT, UNIT_NONE, AT(health_level),
      "The worst problem that makes this node a bad leader."},
     {"has_majority", METRIC_GAUGE, UNIT_FLAG, AT(has_majority),
-     "Whether this node has contact to a majority of the voters."},
+     "Whether this node has contact to a majority of the voters of each shard."},
     {"campaigns", METRIC_COUNTER, UNIT_COUNT, AT(raft.campaigns),
      "Elections that this node has begun. Many are a sign of a slow network or disk."},
     {"elections_won", METRIC_COUNTER, UNIT_COUNT, AT(raft.elections_won),
@@ -83,7 +83,7 @@ static void collect_node(void *context, struct metric_output *out)
         .cluster_id = cluster_id,
         .store_id = store_id,
         .health_level = health_level_name(health_level_of_node(cluster->health)),
-        .has_majority = health_has_majority(cluster->health),
+        .has_majority = health_has_majority_in_all_shards(cluster->health),
     };
     REPLICAS_FOR_EACH(cluster->replicas, id) {
         struct shard_status status = shard_status(cluster_shard(cluster, id));

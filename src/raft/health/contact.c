@@ -1,4 +1,4 @@
-/* Watches the connections to the other members of shard 0.
+/* Watches the connections to the other members of shard 0, and the majority of each shard.
  *
  * A member that is down makes this node no worse a leader. But if only some channels to a member
  * are dead (raft/peers/watch.c), that member still follows this node, and its clients or its log
@@ -47,6 +47,20 @@ static void count_member(const struct health *health, const struct member *membe
     census->cut_off += has_contact && peers_dead_since_us(peers, member->node, PEERS_APPEND) != 0;
 }
 
+static struct census take_census(const struct health *health, uint32_t id)
+{
+    const struct members *members = shard_members(replicas_get(health->subjects.replicas, id));
+    struct census census = {0};
+    for (uint32_t i = 0; i < members->count; i++)
+        count_member(health, &members->at[i], &census);
+    return census;
+}
+
+static bool has_majority(const struct census *census)
+{
+    return census->in_contact > census->voters / 2 || census->voters == 0;
+}
+
 static void update_health_level(struct health *health, const struct census *census)
 {
     struct contact *contact = &health->contact;
@@ -70,7 +84,7 @@ static void update_health_level(struct health *health, const struct census *cens
 static void update_majority(struct health *health, const struct census *census)
 {
     struct contact *contact = &health->contact;
-    if (census->in_contact > census->voters / 2 || census->voters == 0)
+    if (has_majority(census))
         contact->majority_us = health->now_us;
     bool is_lost = health->now_us - contact->majority_us > MAJORITY_US;
     if (is_lost == contact->has_lost_majority)
@@ -91,24 +105,60 @@ static void update_majority(struct health *health, const struct census *census)
               census->in_contact, census->voters);
 }
 
+/* Returns a shard other than shard 0 that has neither a leader nor a majority, or 0. */
+static uint32_t find_shard_without_majority(const struct health *health, struct census *census)
+{
+    REPLICAS_FOR_EACH(health->subjects.replicas, id) {
+        if (id == 0 || shard_leader(replicas_get(health->subjects.replicas, id)) != 0)
+            continue;
+        *census = take_census(health, id);
+        if (!has_majority(census))
+            return id;
+    }
+    return 0;
+}
+
+/* The other shards copy the voters of shard 0 later. So one of them can lose its majority alone, if
+ * nodes are lost during a change of members. */
+static void update_other_majorities(struct health *health, const struct census *first)
+{
+    struct contact *contact = &health->contact;
+    struct census census = {0};
+    uint32_t id =
+        first->is_voter && has_majority(first) ? find_shard_without_majority(health, &census) : 0;
+    if (id == 0)
+        contact->other_majorities_us = health->now_us;
+    bool is_lost = health->now_us - contact->other_majorities_us > MAJORITY_US;
+    if (is_lost && !contact->has_lost_other_majority)
+        log_write(health->options.log, LOG_LEVEL_WARNING,
+                  "Shard %u: no majority: this node has contact to only %u of the %u voters of "
+                  "this shard. Start the other nodes, or check the network. If their disks are "
+                  "lost, use quoin-admin recover (conf/guide/recovery.md)",
+                  id, census.in_contact, census.voters);
+    contact->has_lost_other_majority = is_lost;
+}
+
 void contact_step(struct health *health)
 {
     if (health->subjects.peers == NULL || health->now_us - health->contact.checked_us < CHECK_US)
         return;
     if (health->contact.checked_us == 0)
-        health->contact.majority_us = health->now_us;
+        health->contact.majority_us = health->contact.other_majorities_us = health->now_us;
     health->contact.checked_us = health->now_us;
-    const struct members *members = shard_members(replicas_get(health->subjects.replicas, 0));
-    struct census census = {0};
-    for (uint32_t i = 0; i < members->count; i++)
-        count_member(health, &members->at[i], &census);
+    struct census census = take_census(health, 0);
     update_health_level(health, &census);
     update_majority(health, &census);
+    update_other_majorities(health, &census);
 }
 
 bool health_has_majority(const struct health *health)
 {
     return !health->contact.has_lost_majority;
+}
+
+bool health_has_majority_in_all_shards(const struct health *health)
+{
+    return health_has_majority(health) && !health->contact.has_lost_other_majority;
 }
 
 uint64_t health_time_without_majority_us(const struct health *health)

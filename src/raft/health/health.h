@@ -104,7 +104,9 @@ enum health_level health_level_of_node(const struct health *health); /* the wors
 bool health_is_in_contact(const struct health *health, uint64_t node);
 /* False if this node has had no contact to a majority of the voters for some seconds. */
 bool health_has_majority(const struct health *health);
-/* Returns for how long this contact has been missing; 0 while health_has_majority is true. */
+/* Also false if the same holds for the voters of another shard than shard 0. */
+bool health_has_majority_in_all_shards(const struct health *health);
+/* Returns for how long shard 0 has lacked this contact; 0 while health_has_majority is true. */
 uint64_t health_time_without_majority_us(const struct health *health);
 
 /* ---- what clients get ---- */

@@ -73,6 +73,9 @@ struct contact {
     enum peers_channel dead_channel;
     uint64_t majority_us; /* when this node last had contact to a majority */
     bool has_lost_majority;
+    /* The same for the other shards, while shard 0 has its majority. */
+    uint64_t other_majorities_us;
+    bool has_lost_other_majority;
 };
 
 /* A voter that is silent here, but not for another node; see broken_link.c. */

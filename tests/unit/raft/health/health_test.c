@@ -142,6 +142,49 @@ static void a_leader_with_a_stalled_disk_is_replaced_and_does_not_campaign(void 
     world_free(world);
 }
 
+static void count_lost_majorities(void *context, enum log_level level, const char *format,
+                                  va_list args)
+{
+    (void)level;
+    (void)args;
+    *(int *)context += strstr(format, "no majority") != NULL && strstr(format, "recover") != NULL;
+}
+
+/* The node is the only voter of shard 0, and has no link to the two other voters of shard 1. */
+static void a_lost_majority_of_another_shard_than_the_first_is_reported_once(void **state)
+{
+    (void)state;
+    struct world *world = world_new();
+    struct trio *single = mem_zero(sizeof(*single));
+    struct health *health = world->health[0];
+    struct buf error = {0};
+    int count = 0;
+    struct log_listener listener = {count_lost_majorities, &count};
+    struct peers_options options = {.log = &world->log,
+                                    .node = 1,
+                                    .store_id = 71,
+                                    .incarnation = 1,
+                                    .tick_us = 1,
+                                    .silent_us = 2};
+    trio_init(single, 1);
+    struct replicas replicas = {.shard_count = 2,
+                                .by_id = {single->sides[0].shard, world->trio.sides[0].shard}};
+    health->subjects.replicas = &replicas;
+    assert_true(peers_open(&health->subjects.peers, &options, 1, &error));
+    log_set_listener(&world->log, &listener);
+    for (int step = 1; step <= 50; step++) {
+        health->now_us += 100000;
+        contact_step(health);
+        assert_int_equal(count, step > 11);
+        assert_int_equal(health_has_majority_in_all_shards(health), step <= 11);
+    }
+    assert_true(health_has_majority(health));
+    peers_close(health->subjects.peers);
+    trio_fini(single);
+    mem_free(single);
+    world_free(world);
+}
+
 static void damaged_rows_of_a_leader_are_discarded_after_its_leadership(void **state)
 {
     (void)state;
@@ -270,6 +313,7 @@ int main(void)
         cmocka_unit_test(a_log_job_of_more_than_a_second_is_a_stall_until_it_completes),
         cmocka_unit_test(a_log_job_is_no_stall_within_the_election_timeout),
         cmocka_unit_test(a_leader_with_a_stalled_disk_is_replaced_and_does_not_campaign),
+        cmocka_unit_test(a_lost_majority_of_another_shard_than_the_first_is_reported_once),
         cmocka_unit_test(damaged_rows_of_a_leader_are_discarded_after_its_leadership),
         cmocka_unit_test(damaged_rows_of_a_single_node_are_kept),
         cmocka_unit_test(writes_are_refused_on_a_full_disk_and_accepted_when_there_is_space),
