@@ -97,11 +97,12 @@ static bool identity_matches_config(const struct directory *directory, struct bu
      * the same list, they would look like one cluster, and each would accept writes. */
     uint64_t listed = config->node == 0 ? find_listed_number(config) : 0;
     if (listed != 0 && listed != directory->identity.node_id) {
-        buf_printf(error,
-                   "%s has the data of node %llu, but the directive cluster lists this address as "
-                   "node %llu: correct the list, or start with an empty directory",
-                   config->dir, (unsigned long long)directory->identity.node_id,
-                   (unsigned long long)listed);
+        buf_printf(
+            error,
+            "%s has the data of node %llu, but the directive cluster lists this address as "
+            "node %llu: correct the list, or give up this data and start with an empty directory",
+            config->dir, (unsigned long long)directory->identity.node_id,
+            (unsigned long long)listed);
         append_single_node_advice(&directory->identity, error);
         return false;
     }
@@ -133,8 +134,8 @@ bool directory_check_single_node(const struct directory *directory, struct buf *
         directory->identity.members.count != 1 || is_made_by_tool(&directory->identity))
         return true;
     buf_printf(error,
-               "join: %s has a cluster of its own. To join, start with an empty directory; to "
-               "continue alone, remove the directive",
+               "join: %s has a cluster of its own. To join, give up its data and start with an "
+               "empty directory; to continue alone, remove the directive",
                config->dir);
     return false;
 }
@@ -244,7 +245,7 @@ static bool check_is_empty(struct directory *directory, struct buf *error)
         return true;
     buf_printf(error,
                "%s/quoin.id is missing, but the directory contains data. Restore the file, "
-               "or start with an empty directory",
+               "or give up this data and start with an empty directory",
                dir);
     directory->has_lost_promises = true;
     return false;

@@ -25,7 +25,8 @@ static const struct kind NO_MAJORITY = {
 static const struct kind TWO_CLUSTERS = {
     "two-clusters", SEVERITY_CRITICAL, "recovery.md",
     "A restore or a recovery has made a second cluster. Stop the nodes of the cluster that you do "
-    "not want, and start them with empty directories."};
+    "not want, and start them with empty directories. Keep their old ones, which may have writes "
+    "that the other cluster lacks."};
 static const struct kind PARTIAL_TRANSACTIONS = {
     "partial-transactions", SEVERITY_CRITICAL, "failures.md",
     "Nodes have started from older copies. Restore a backup, or continue with these data by CONFIG "
@@ -54,9 +55,10 @@ static const struct kind FEW_REPLICAS = {
 static const struct kind LOADING = {
     "loading", SEVERITY_CRITICAL, "migration.md",
     "Wait for the import. If it was ended, start it again, or delete the data with FLUSHALL."};
-static const struct kind NOT_MEMBER = {"not-member", SEVERITY_WARNING, "clusters.md",
-                                       "Wait until the node has joined. If it was removed, stop "
-                                       "it. RAFT MEMBERS on another node shows this."};
+static const struct kind NOT_MEMBER = {
+    "not-member", SEVERITY_WARNING, "clusters.md",
+    "Wait until the node has joined. If it was removed, stop it. RAFT MEMBERS on another node "
+    "shows this. If no node has data, see the log of this one."};
 static const struct kind NODE_DOWN = {"node-down", SEVERITY_WARNING, "recovery.md",
                                       "Start the node, or repair its network. If its disk is lost, "
                                       "start it with an empty directory."};
@@ -90,7 +92,7 @@ static const struct kind ENTRIES_LOST = {
 static const struct kind DIVERGED = {
     "diverged", SEVERITY_WARNING, "failures.md",
     "Stop no other node until a snapshot has replaced its data. If none begins, start it with an "
-    "empty directory."};
+    "empty directory, and keep the old one, which has writes that the others lack."};
 static const struct kind NEEDS_SNAPSHOT = {
     "needs-snapshot", SEVERITY_WARNING, "clusters.md",
     "Stop no other node until it has caught up. If the snapshot begins again and again, raise "

@@ -86,6 +86,15 @@ static void another_cluster_is_refused(void **state)
     expect_refusal("refused by the other node: different cluster ids", "different cluster ids");
 }
 
+static void the_advice_to_a_node_of_another_cluster_warns_of_the_loss_of_its_data(void **state)
+{
+    (void)state;
+    box.nodes[0].options.cluster_id = 78;
+    box_open_all(&box);
+    BOX_UNTIL(&box, box_status(&box, 0, 1).error[0] != 0);
+    assert_non_null(strstr(box_status(&box, 0, 1).error, "may destroy the only copy of data"));
+}
+
 static void another_secret_is_refused(void **state)
 {
     (void)state;
@@ -648,6 +657,7 @@ int main(void)
         TEST(members_link_all_channels_and_report_it),
         TEST(a_dial_request_that_a_link_replaces_is_no_refusal),
         TEST(another_cluster_is_refused),
+        TEST(the_advice_to_a_node_of_another_cluster_warns_of_the_loss_of_its_data),
         TEST(another_secret_is_refused),
         TEST(a_secret_that_is_only_longer_is_refused),
         TEST(a_dialler_with_a_replaced_directory_is_refused),
