@@ -112,6 +112,9 @@ const struct member *rejoin_find_successor(const struct membership *membership,
 
 /* ---- scaling.c ---- */
 
+/* Call this in each turn: during a series of changes, each member list is committed only briefly.
+ */
+void scaling_note_own_membership(struct membership *membership);
 void scaling_update_own_state(struct membership *membership);
 /* REQUIRES for both: this node leads shard 0. The second returns true if a transfer has begun. */
 void scaling_admit_new_nodes(struct membership *membership);

@@ -31,14 +31,19 @@ static bool is_voter_of(const struct membership *membership, uint32_t id)
     return own != NULL && own->is_voter;
 }
 
+void scaling_note_own_membership(struct membership *membership)
+{
+    membership->has_joined = membership->has_joined ||
+                             (shard_leader(replicas_get(membership->options.replicas, 0)) != 0 &&
+                              membership_has_current_members(membership, 0));
+}
+
 /* Without a file, a process applies only until it is a member. Otherwise it would undo RAFT REMOVE.
  */
 void scaling_update_own_state(struct membership *membership)
 {
     const struct membership_options *options = &membership->options;
     membership->node_max = read_node_max(membership);
-    membership->has_joined |= shard_leader(replicas_get(options->replicas, 0)) != 0 &&
-                              membership_has_current_members(membership, 0);
     bool is_wanted = membership->node_max == 0
                          ? !membership->has_joined
                          : !membership_exceeds_node_max(membership, membership->self.node);

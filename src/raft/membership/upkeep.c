@@ -225,6 +225,7 @@ void membership_step(struct membership *membership, uint64_t boot_us)
     ASSERT(membership->options.peers != NULL);
     ASSERT(boot_us >= membership->now_us);
     membership->now_us = boot_us;
+    scaling_note_own_membership(membership);
     if (boot_us - membership->stepped_us >= STEP_US) {
         membership->stepped_us = boot_us;
         scaling_update_own_state(membership);
