@@ -86,6 +86,7 @@ static bool open_links(struct node *node, const struct members *listed, struct b
                   "Configuration: cluster-announce-ip is ignored, because the directive cluster "
                   "lists this node as %s",
                   options.address.host);
+    node->link_certificates = certificate_watch_begin(config);
     return peers_open(&node->peers, &options, node->now.boot_us, error);
 }
 

@@ -26,6 +26,7 @@
 #include "raft/membership/upgrade.h"
 #include "raft/peers/peers.h"
 #include "router/slots/slot_map.h"
+#include "server/resp/certificate_watch.h"
 
 enum {
     NODE_SOURCE_WAKE = SERVER_SOURCE_KINDS, /* the eventfd with which workers wake the event loop */
@@ -97,6 +98,7 @@ struct node {
     struct origin *origin; /* the forwarded requests of this node's clients; NULL: no links */
     bool holds_requests;   /* see server_drop_old_requests */
     uint64_t next_epoch;   /* see NODE_OUTDATED */
+    struct certificate_watch link_certificates; /* only while the node waits for its cluster */
     struct transport *transport;
     /* The requests that this node executes for other nodes. */
     struct forward_server *forward_server;

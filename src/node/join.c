@@ -3,6 +3,7 @@
 #include "node/internal.h"
 #include "raft/membership/formation.h"
 #include "raft/membership/version_plan.h"
+#include "server/resp/tls_settings.h"
 
 /* Maximum sleep of the event loop, in microseconds. */
 enum { FORMING_POLL_US = 50000 };
@@ -31,13 +32,34 @@ static bool found_cluster(struct node *node, struct formation_wait *wait, struct
     return formation_found_cluster(wait, error);
 }
 
+static bool load_link_certificates(void *context, struct buf *error)
+{
+    struct node *node = context;
+    struct certificate_watch watch = certificate_watch_begin(node->config);
+    struct tls_files files = tls_settings_files(node->config);
+    if (!peers_load_certificates(node->peers, &files, error))
+        return false;
+    node->link_certificates = watch;
+    return true;
+}
+
+static int64_t time_to_sleep_us(const struct node *node)
+{
+    uint64_t deadline_us = peers_deadline(node->peers), now_us = node->now.boot_us;
+    if (deadline_us <= now_us)
+        return 0;
+    return deadline_us - now_us < FORMING_POLL_US ? (int64_t)(deadline_us - now_us)
+                                                  : FORMING_POLL_US;
+}
+
 /* Runs the event loop until this node belongs to a cluster. The node has links, but no log and no
  * shards yet. Returns false with an empty error if a signal to stop has arrived. */
 static bool wait_for_cluster(struct node *node, struct formation_wait *wait, struct buf *error)
 {
     ASSERT(node->wal == NULL);
+    struct certificate_user links = {node->config, node->log, load_link_certificates, node};
     while (node->directory.identity.cluster_id == 0) {
-        struct net_events events = net_poll(node->loop, FORMING_POLL_US);
+        struct net_events events = net_poll(node->loop, time_to_sleep_us(node));
         if (has_stop_signal(node, events))
             return false;
         peers_process_events(node->peers, events);
@@ -48,6 +70,7 @@ static bool wait_for_cluster(struct node *node, struct formation_wait *wait, str
             is_ok = found_cluster(node, wait, error);
         peers_flush(node->peers);
         node_adopt_epoch(node);
+        certificate_watch_continue(&node->link_certificates, &links, node->now);
         if (!is_ok)
             return false;
     }

@@ -781,6 +781,15 @@ static bool open_components(struct node *node, struct buf *error)
     return true;
 }
 
+/* The links and http-port have read their certificates before the server began to watch the files,
+ * which may have been renewed in between. */
+static void load_early_certificates_again(struct node *node)
+{
+    struct buf ignored = {0}; /* If the files are being replaced now, the server reports it. */
+    (void)load_certificates(node, &ignored);
+    buf_free(&ignored);
+}
+
 /* Sets *rejoins if the files are set aside, so that another attempt can succeed. */
 static bool try_open(struct node **out, const struct node_options *options, struct ports *ports,
                      bool *rejoins, struct buf *error)
@@ -800,6 +809,7 @@ static bool try_open(struct node **out, const struct node_options *options, stru
         return false;
     }
     node_attach_ports(node);
+    load_early_certificates_again(node);
     *out = node;
     return true;
 }

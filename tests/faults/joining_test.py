@@ -8,9 +8,11 @@ import time
 import pytest
 
 from admin import ADMIN
+from certificates import Certificates, name_of_server
 from cluster import Cluster
 from machine import run
-from quoin import StartFailed, same, wait_for
+from quoin import StartFailed, free_ports, same, wait_for
+from resp import Client
 
 SECONDS = 60
 
@@ -306,6 +308,25 @@ def test_no_cluster_is_founded_with_an_invalid_second_number(tmp_path, text):
         founder = cluster.make(1, [1], join=seeds(cluster, 2), node_max_file=limit)
         founder.start(wait=False)
         wait_for_line(founder, "None is founded until")
+
+
+def test_a_waiting_node_loads_a_renewed_certificate_for_all_its_ports():
+    def tls(name):
+        return {"tls_cluster": "yes", "tls_ca_cert_file": files["ca.crt"],
+                "tls_cert_file": files[f"{name}.crt"], "tls_key_file": files[f"{name}.key"]}
+
+    with Certificates() as files, Cluster(1, count=2, start=False) as cluster:
+        files.make("first")
+        files.make("second", days=(-2, -1))
+        cluster.make(1, [], **tls("first")).start()
+        port, = free_ports(1)
+        join(cluster, 2, 1, http_port=port, http_tls="yes", **tls("second"))
+        wait_for_line(cluster[1], "certificate has expired")
+        files.make("second")
+        wait_for(lambda: "joined the existing cluster" in cluster[2].log(), 20, "the renewal")
+        wait_for_line(cluster[2], "Ready to accept")
+        with Client(port, tls=files.context("first")) as client:
+            same(name_of_server(client), "second")
 
 
 def test_a_node_that_was_first_started_without_join_is_refused_unless_it_has_members():

@@ -6,6 +6,7 @@
 
 #include "server/access/protected_mode.h"
 #include "server/access/unauthenticated.h"
+#include "server/resp/tls_settings.h"
 #include "server/session/session.h"
 
 enum { ACCEPTS_PER_TURN = 128 };
@@ -208,6 +209,18 @@ static bool uses_tls(const struct acceptor *acceptor, const struct listener *lis
             acceptor->sessions->config->sentinel_tls);
 }
 
+static bool load_certificates(void *acceptor, struct buf *error)
+{
+    return tls_settings_load(acceptor, true, error);
+}
+
+static void watch_certificates(struct acceptor *acceptor)
+{
+    const struct sessions *sessions = acceptor->sessions;
+    struct certificate_user user = {sessions->config, sessions->log, load_certificates, acceptor};
+    certificate_watch_continue(&acceptor->certificates, &user, sessions->now);
+}
+
 /* Reads from the clients, frees closed clients, and then accepts new connections. In this order,
  * closed connections do not count for maxclients. The events of listeners are collected first,
  * because freeing a client also frees its event source, and `events` must not be read after
@@ -231,7 +244,7 @@ void acceptor_receive(struct acceptor *acceptor, struct net_events events)
     }
     if (has_reports)
         connections_handle_reports(acceptor->connections);
-    certificate_watch_continue(acceptor);
+    watch_certificates(acceptor);
     handshakes_continue(acceptor);
     connections_close_marked(acceptor->connections);
     for (size_t i = 0; i < ready_count; i++) {

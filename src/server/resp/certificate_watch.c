@@ -56,57 +56,53 @@ struct certificate_watch certificate_watch_begin(const struct config *config)
     return watch;
 }
 
-static int64_t now_s(const struct acceptor *acceptor)
-{
-    return (int64_t)(acceptor->sessions->now.wall_us / 1000000);
-}
-
 /* Nobody reads a reply here, so this also refuses files that can be loaded, but not used. */
-static bool load_changed_files(struct acceptor *acceptor, struct buf *error)
+static bool load_changed_files(const struct certificate_watch *watch,
+                               const struct certificate_user *user, int64_t now_s,
+                               struct buf *error)
 {
-    const struct config *config = acceptor->sessions->config;
+    const struct config *config = user->config;
     struct tls_files files = tls_settings_files(config);
     struct tls_validity validity = tls_read_validity(&files);
     const char *problem = NULL;
     if (validity.end_s == 0)
-        return tls_settings_load(acceptor, true, error); /* It names the invalid file. */
-    if (now_s(acceptor) >= validity.end_s)
+        return user->load(user->context, error); /* It names the invalid file. */
+    if (now_s >= validity.end_s)
         problem = "the certificate or its authority has expired";
-    else if (now_s(acceptor) < validity.begin_s)
+    else if (now_s < validity.begin_s)
         problem = "the certificate is not valid yet";
     else if (!validity.suits_servers || (!validity.suits_clients && links_use_tls(config)))
         problem = "its usage must allow serverAuth, and with tls-cluster also clientAuth";
     else if (!validity.is_trusted && links_use_tls(config))
         problem = "no authority of tls-ca-cert-file has signed it, so other nodes would refuse it";
-    else if (!validity.has_names && acceptor->certificates.validity.has_names)
+    else if (!validity.has_names && watch->validity.has_names)
         problem = "unlike the old one, it has no subjectAltName, so clients would refuse it";
     if (problem == NULL)
-        return tls_settings_load(acceptor, true, error);
+        return user->load(user->context, error);
     buf_printf(error, "tls-cert-file '%s': %s", files.cert_file, problem);
     return false;
 }
 
 /* The files are loaded when they have not changed for one period, because a certificate and its key
  * are written one after the other. Refused files are tried again: their time may come. */
-void certificate_watch_continue(struct acceptor *acceptor)
+void certificate_watch_continue(struct certificate_watch *watch,
+                                const struct certificate_user *user, struct turn_time now)
 {
-    struct certificate_watch *watch = &acceptor->certificates;
-    const struct sessions *sessions = acceptor->sessions;
-    if (watch->loaded_stamp == 0 || sessions->now.boot_us < watch->check_us)
+    if (watch->loaded_stamp == 0 || now.boot_us < watch->check_us)
         return;
-    watch->check_us = sessions->now.boot_us + CHECK_PERIOD_US;
-    uint64_t earlier = watch->seen_stamp, stamp = read_stamp(sessions->config);
+    watch->check_us = now.boot_us + CHECK_PERIOD_US;
+    uint64_t earlier = watch->seen_stamp, stamp = read_stamp(user->config);
     watch->seen_stamp = stamp;
     if (stamp == watch->loaded_stamp)
         watch->refused_stamp = 0;
     if (stamp == watch->loaded_stamp || stamp != earlier)
         return;
     struct buf error = {0};
-    if (load_changed_files(acceptor, &error)) {
-        log_write(sessions->log, LOG_LEVEL_NOTICE, "TLS: loaded the changed files");
+    if (load_changed_files(watch, user, (int64_t)(now.wall_us / 1000000), &error)) {
+        log_write(user->log, LOG_LEVEL_NOTICE, "TLS: loaded the changed files");
     } else if (watch->refused_stamp != stamp) {
         watch->refused_stamp = stamp;
-        log_write(sessions->log, LOG_LEVEL_WARNING,
+        log_write(user->log, LOG_LEVEL_WARNING,
                   "TLS: the changed files are refused, and the old ones stay in use: %.*s",
                   (int)error.size, (const char *)error.data);
     }
@@ -136,7 +132,7 @@ static void collect(void *context, struct metric_output *out)
 {
     const struct acceptor *acceptor = context;
     struct tls_validity validity = acceptor->certificates.validity;
-    int64_t left_s = validity.end_s - now_s(acceptor);
+    int64_t left_s = validity.end_s - (int64_t)(acceptor->sessions->now.wall_us / 1000000);
     bool is_near_end = left_s < NEAR_END_S && left_s < validity.lifetime_s / NEAR_END_SHARE;
     struct values values = {.state = is_near_end ? "expiring" : "valid",
                             .end_s = validity.end_s,

@@ -3,6 +3,8 @@
 
 #include "base/config/config.h"
 #include "base/net/tls.h"
+#include "base/util/log.h"
+#include "base/util/turn_time.h"
 
 struct acceptor;
 struct metrics;
@@ -19,7 +21,17 @@ struct certificate_watch {
  * so that no change is missed. Blocks on file I/O, unless nothing uses TLS. */
 struct certificate_watch certificate_watch_begin(const struct config *config);
 
+/* The component that uses the certificates. All pointers are borrowed. */
+struct certificate_user {
+    const struct config *config;
+    struct log *log;
+    /* Loads the files, and then replaces the watch by the result of certificate_watch_begin. */
+    bool (*load)(void *context, struct buf *error);
+    void *context;
+};
+
 /* Call this in each turn. It examines the files once per second. */
-void certificate_watch_continue(struct acceptor *acceptor);
+void certificate_watch_continue(struct certificate_watch *watch,
+                                const struct certificate_user *user, struct turn_time now);
 
 void certificate_watch_add_metrics(struct acceptor *acceptor, struct metrics *metrics);
