@@ -116,7 +116,8 @@ def test_a_founder_without_its_disk_founds_nothing_while_a_seed_has_a_cluster():
         founder = cluster.make(1, [1], join=seeds(cluster, 1, 2))
         founder.start(wait=False)
         wait_for_line(founder, "node 2, which belongs to a cluster")
-        assert "this is the node itself" in founder.log() and "founded" not in founder.log()
+        assert "this is the node itself" in founder.log()
+        assert "founded cluster" not in founder.log()
 
 
 def test_nodes_that_have_met_a_cluster_found_another_one_after_a_common_restart():
@@ -126,9 +127,11 @@ def test_nodes_that_have_met_a_cluster_found_another_one_after_a_common_restart(
         for number in (1, 2):
             cluster.make(number, [1, 2], join=seeds(cluster, 3)).start(wait=False)
             wait_for_line(cluster[number], "node 3, which belongs to a cluster")
-        assert "stop all waiting nodes" in cluster[1].log() and "founded" not in cluster[1].log()
+        assert "stop all waiting nodes" in cluster[1].log()
+        assert "founded cluster" not in cluster[1].log()
         for number in (3, 1, 2):
             cluster.kill(number)
+        cluster[1].directives["join"] = seeds(cluster, 2)
         cluster.start(1, 2)
         wait_for_voters(cluster, 1, 2)
 
@@ -308,6 +311,23 @@ def test_no_cluster_is_founded_with_an_invalid_second_number(tmp_path, text):
         founder = cluster.make(1, [1], join=seeds(cluster, 2), node_max_file=limit)
         founder.start(wait=False)
         wait_for_line(founder, "None is founded until")
+
+
+def test_a_node_without_its_log_invites_nobody_and_the_logs_name_the_remedy():
+    with Cluster(2) as cluster:
+        for number in (1, 2):
+            cluster.kill(number)
+        shutil.rmtree(os.path.join(cluster[2].data, "wal"))
+        cluster[2].may_quarantine = True
+        cluster.start(2)
+        cluster.make(1, [1, 2]).start(wait=False)
+        wait_for(lambda: "Formation:" in cluster[1].log() or
+                 "Node 2 belongs to one, but has no log" in cluster[1].log(), SECONDS)
+        assert "Formation:" not in cluster[1].log()
+        wait_for_line(cluster[2], "has received no log")
+        cluster.kill(2)
+        cluster.make(2, [1, 2]).start(wait=False)
+        wait_for_voters(cluster, 1, 2)
 
 
 def test_a_waiting_node_loads_a_renewed_certificate_for_all_its_ports():

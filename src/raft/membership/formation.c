@@ -2,6 +2,7 @@
 
 #include "base/codec/fields.h"
 #include "base/os/disk_read_only.h"
+#include "base/util/hash.h"
 #include "base/util/prng.h"
 #include "base/util/steps.h"
 #include "raft/membership/cluster_list.h"
@@ -168,7 +169,9 @@ static void check_invitation(const struct formation_wait *wait, const struct for
     if (formation->store_id != identity->store_id)
         buf_append_string(refusal, "the request is for another data directory");
     else if (formation->founds && awaited != 0 && awaited != formation->cluster_id)
-        buf_printf(refusal, "this node waits for the older cluster %016llx", (ull)awaited);
+        buf_printf(refusal,
+                   "this node waits for the older cluster %016llx, until another one has a leader",
+                   (ull)awaited);
     else if (formation->shards != wait->options.shards)
         buf_printf(refusal, "this node is configured with shards %u, the cluster has %u",
                    wait->options.shards, formation->shards);
@@ -212,26 +215,6 @@ static bool handle_form_request(struct formation_wait *wait, const struct peers_
     return is_adopted || !is_acceptable;
 }
 
-/* Records what the handshake reported about a listed node: its data directory, and whether it
- * already belongs to a cluster. */
-static void record_listed_node(struct formation_wait *wait, const struct peers_input *input)
-{
-    for (uint32_t i = 0; i < wait->listed.count; i++) {
-        if (wait->listed.at[i].node == input->node)
-            wait->nodes[i] =
-                (struct formation_node){input->link.store_id, input->link.cluster_id != 0};
-    }
-}
-
-/* Without a link, the state of a listed node is unknown: it may have joined a cluster since. */
-static void forget_listed_node(struct formation_wait *wait, const struct peers_input *input)
-{
-    for (uint32_t i = 0; input->link.channel == PEERS_CONTROL && i < wait->listed.count; i++) {
-        if (wait->listed.at[i].node == input->node)
-            wait->nodes[i] = (struct formation_node){0};
-    }
-}
-
 /* Handles input from other nodes. Returns false if this node could not write its identity to disk.
  * Requests that a node without a cluster cannot handle get an empty answer. All other input is
  * ignored, because its sender repeats it. */
@@ -240,10 +223,6 @@ static bool handle_inputs(struct formation_wait *wait, struct buf *error)
     struct peers_input input;
     bool is_ok = true;
     while (peers_next_input(wait->options.peers, &input)) {
-        if (input.kind == PEERS_IN_LINK_UP)
-            record_listed_node(wait, &input);
-        if (input.kind == PEERS_IN_LINK_DOWN)
-            forget_listed_node(wait, &input);
         if (input.kind != PEERS_IN_REQUEST || input.request.kind != RPC_FORM)
             peers_pass_to_rpc(wait->options.peers, &input);
         else if (wait->options.identity->cluster_id == 0 && is_ok)
@@ -268,9 +247,37 @@ static uint64_t read_last_volume(const struct formation_options *options)
     return node_max.knows_volumes ? node_max.with_data : 0;
 }
 
-/* Returns true if a node that is not listed may have a cluster. *node is its number, or 0 if the
- * node-max-file has none. */
-static bool find_silent_node(const struct formation_wait *wait, uint64_t *node)
+static bool is_founder(const struct formation_wait *wait)
+{
+    return wait->listed.at[0].node == wait->options.identity->node_id;
+}
+
+/* Returns the store id of a listed node if it has no cluster; otherwise 0. */
+static uint64_t find_listed_store(const struct formation_wait *wait, uint64_t node)
+{
+    const struct identity *identity = wait->options.identity;
+    return node == identity->node_id ? identity->store_id
+                                     : peers_empty_store_id(wait->options.peers, node);
+}
+
+/* Returns true if the node has answered as a seed. */
+static bool find_seed(const struct formation_wait *wait, uint64_t node, struct peers_seed *seed)
+{
+    for (uint64_t at = PEERS_FIRST_SEED; peers_seed(wait->options.peers, at, seed); at++) {
+        if (seed->node == node)
+            return true;
+    }
+    return false;
+}
+
+static void add_to_census(uint64_t *census, uint64_t store_id)
+{
+    *census = hash_bytes(bytes_of(&store_id, sizeof(store_id)), *census);
+}
+
+/* Returns true if the node-max-file allows data on a node that is not listed, and has not answered.
+ * *node is its number, or 0 if the file has none. Adds the answers to the census. */
+static bool find_silent_node(const struct formation_wait *wait, uint64_t *node, uint64_t *census)
 {
     const struct formation_options *options = &wait->options;
     if (options->node_max_file == NULL)
@@ -278,25 +285,67 @@ static bool find_silent_node(const struct formation_wait *wait, uint64_t *node)
     *node = read_node_max(options).with_data;
     if (*node == 0)
         return true;
-    while (*node > 0 && (members_find(&wait->listed, *node) != NULL ||
-                         peers_has_seed_answered(options->peers, *node)))
-        --*node;
-    return *node > 0;
+    for (struct peers_seed seed; *node > 0; --*node) {
+        if (members_find(&wait->listed, *node) != NULL)
+            continue;
+        if (!find_seed(wait, *node, &seed))
+            return true;
+        add_to_census(census, seed.store_id);
+    }
+    return false;
+}
+
+/* With a node-max-file, find_silent_node requires the answers of all nodes that may have data. */
+static bool prevents_founding(const struct formation_wait *wait, const struct peers_seed *seed)
+{
+    return seed->state != PEERS_SEED_EMPTY &&
+           (seed->state != PEERS_SEED_SILENT || wait->options.node_max_file == NULL);
+}
+
+/* Returns true if each node that may have data has just answered that it has no cluster. *census is
+ * then a hash of their store ids. */
+static bool take_census(const struct formation_wait *wait, uint64_t *census)
+{
+    const struct peers *peers = wait->options.peers;
+    struct peers_seed seed;
+    uint64_t silent;
+    if (peers_awaited_cluster(peers) != 0 || peers_find_recent_member(peers, true) != 0 ||
+        peers_find_recent_member(peers, false) != 0)
+        return false;
+    for (uint32_t i = 0; i < wait->listed.count; i++) {
+        uint64_t store_id = find_listed_store(wait, wait->listed.at[i].node);
+        if (store_id == 0)
+            return false;
+        add_to_census(census, store_id);
+    }
+    for (uint64_t at = PEERS_FIRST_SEED; peers_seed(peers, at, &seed); at++) {
+        if (prevents_founding(wait, &seed))
+            return false;
+        if (wait->options.node_max_file == NULL)
+            add_to_census(census, seed.store_id);
+    }
+    return !find_silent_node(wait, &silent, census);
+}
+
+/* One census is not enough, because its answers are of different times: node 2 answers, receives
+ * the data from node 3, and then node 3 is emptied and answers. So a second census, whose
+ * handshakes all begin after the first one, must find the same directories. A directory never
+ * loses its cluster, so all of them were empty at the same moment. This needs no clock. */
+static void decide_on_founding(struct formation_wait *wait)
+{
+    uint64_t census = 0;
+    wait->may_found = false;
+    if (wait->options.identity->cluster_id != 0 || !is_founder(wait) || !take_census(wait, &census))
+        return;
+    wait->may_found = census == wait->census;
+    wait->census = census;
+    if (!wait->may_found)
+        peers_repeat_handshakes(wait->options.peers);
 }
 
 bool formation_may_found_cluster(const struct formation_wait *wait)
 {
-    uint64_t self = wait->options.identity->node_id, silent;
-    if (wait->options.identity->cluster_id != 0 || wait->listed.at[0].node != self ||
-        peers_awaited_cluster(wait->options.peers) != 0 ||
-        peers_may_have_cluster(wait->options.peers) || find_silent_node(wait, &silent))
-        return false;
-    for (uint32_t i = 0; i < wait->listed.count; i++) {
-        const struct formation_node *node = &wait->nodes[i];
-        if (wait->listed.at[i].node != self && (node->store_id == 0 || node->is_formed))
-            return false;
-    }
-    return true;
+    return wait->may_found;
 }
 
 /* Returns the newest version that this node allows, and that all listed programs know. */
@@ -333,8 +382,7 @@ bool formation_found_cluster(struct formation_wait *wait, struct buf *error)
         .members = wait->listed,
     };
     for (uint32_t i = 0; i < wait->listed.count; i++) {
-        bool is_self = wait->listed.at[i].node == identity->node_id;
-        formation.members.at[i].store_id = is_self ? identity->store_id : wait->nodes[i].store_id;
+        formation.members.at[i].store_id = find_listed_store(wait, wait->listed.at[i].node);
         ASSERT(formation.members.at[i].store_id != 0); /* The caller has checked it (L4). */
     }
     if (!slot_setting_accepts(&options->slot_setting, options->shards, &formation.slot_rules,
@@ -355,18 +403,32 @@ bool formation_found_cluster(struct formation_wait *wait, struct buf *error)
 
 /* ---- waiting ---- */
 
+static const char *advice_for_seed(enum peers_seed_state state)
+{
+    if (state == PEERS_SEED_FAILING)
+        return ". See the log of that node, and check tls-cluster and the certificates of both";
+    return state == PEERS_SEED_SILENT ? ". Give the client port of a running node" : "";
+}
+
 static void log_seeds(const struct formation_wait *wait)
 {
     const struct formation_options *options = &wait->options;
     struct peers_status status;
-    for (uint64_t seed = PEERS_FIRST_SEED; peers_status(options->peers, seed, &status); seed++) {
+    struct peers_seed seed;
+    for (uint64_t at = PEERS_FIRST_SEED;
+         peers_seed(options->peers, at, &seed) && peers_status(options->peers, at, &status); at++) {
         if (status.error[0] != 0)
             log_write(options->log, LOG_LEVEL_NOTICE,
                       "Waiting for a cluster. At %s:%u of the directive join: %s%s",
                       status.member.host, status.member.port, status.error,
-                      strcasestr(status.error, "connection") == NULL
-                          ? ""
-                          : ". Give the client port of a running member, and use its tls-cluster");
+                      advice_for_seed(seed.state));
+        bool is_mute = seed.state == PEERS_SEED_SILENT || seed.state == PEERS_SEED_FAILING;
+        if (is_mute && is_founder(wait) && prevents_founding(wait, &seed))
+            log_write(options->log, LOG_LEVEL_NOTICE,
+                      "Waiting for a cluster. None is founded until %s:%u answers. Start that "
+                      "node, or repair the connection. If it has no data, you may instead remove "
+                      "the address from the directive join",
+                      status.member.host, status.member.client_port);
     }
 }
 
@@ -374,7 +436,7 @@ static void log_silent_node(const struct formation_wait *wait)
 {
     const struct formation_options *options = &wait->options;
     uint64_t node;
-    if (!find_silent_node(wait, &node))
+    if (!find_silent_node(wait, &node, &(uint64_t){0}))
         return;
     if (node == 0)
         log_write(options->log, LOG_LEVEL_NOTICE,
@@ -385,6 +447,22 @@ static void log_silent_node(const struct formation_wait *wait)
                   "Waiting for a cluster. Node %llu may have the data (node-max-file), so none is "
                   "founded until it answers. Start it, or delete its volume",
                   (ull)node);
+}
+
+static void log_recent_member(const struct formation_options *options)
+{
+    uint64_t with_log = peers_find_recent_member(options->peers, true);
+    uint64_t without_log = peers_find_recent_member(options->peers, false);
+    if (with_log != 0)
+        log_write(options->log, LOG_LEVEL_NOTICE,
+                  "Waiting for a cluster. Node %llu belongs to one, so no other one is founded",
+                  (ull)with_log);
+    else if (without_log != 0)
+        log_write(options->log, LOG_LEVEL_NOTICE,
+                  "Waiting for a cluster. Node %llu belongs to one, but has no log. Start a member "
+                  "that has the data. If there is none, start node %llu with an empty directory, "
+                  "and keep its old one (conf/guide/recovery.md)",
+                  (ull)without_log, (ull)without_log);
 }
 
 static void log_node_with_data(const struct formation_options *options)
@@ -413,9 +491,10 @@ static void log_listed_nodes(struct formation_wait *wait, uint64_t boot_us)
         "Waiting for a cluster. A new one needs all nodes of the directive cluster. If they have "
         "met an older cluster, each of its members must answer with an empty directory. If one is "
         "gone for good, stop all waiting nodes, and start them again");
+    log_recent_member(options);
     log_node_with_data(options);
     log_seeds(wait);
-    if (wait->listed.at[0].node == options->identity->node_id)
+    if (is_founder(wait))
         log_silent_node(wait);
     for (uint32_t i = 0; i < wait->listed.count; i++) {
         const struct member *member = &wait->listed.at[i];
@@ -423,11 +502,10 @@ static void log_listed_nodes(struct formation_wait *wait, uint64_t boot_us)
         if (!peers_status(options->peers, member->node, &status))
             continue; /* no link exists to this node itself */
         const char *state = status.error[0] != 0 ? status.error : "not connected yet";
-        if (wait->nodes[i].store_id != 0)
-            state =
-                wait->nodes[i].is_formed
-                    ? "already a member of a cluster; send RAFT ADD to that node to add this one"
-                    : "ready";
+        if (peers_empty_store_id(options->peers, member->node) != 0)
+            state = "ready";
+        else if (status.is_linked[PEERS_CONTROL] && status.is_linked[PEERS_FORWARD])
+            state = "belongs to a cluster";
         log_write(options->log, LOG_LEVEL_NOTICE,
                   "Waiting for a cluster. State of node %llu at %s:%u: %s", (ull)member->node,
                   member->host, member->peer_port, state);
@@ -455,6 +533,7 @@ bool formation_continue_waiting(struct formation_wait *wait, uint64_t boot_us, s
     if (!handle_inputs(wait, error))
         return false;
     forget_lost_cluster(wait, boot_us);
+    decide_on_founding(wait);
     log_listed_nodes(wait, boot_us);
     return true;
 }

@@ -60,16 +60,11 @@ struct formation_options {     /* all pointers must remain valid until the node 
     uint16_t allowed_version; /* a cluster that this node founds has at most this version */
 };
 
-/* The state of another node that the directive `cluster` lists. */
-struct formation_node {
-    uint64_t store_id; /* 0: there is no link */
-    bool is_formed;    /* the node already belongs to a cluster */
-};
-
 struct formation_wait {
     struct formation_options options;
-    struct members listed;                    /* the nodes in the directive `cluster` */
-    struct formation_node nodes[MEMBERS_MAX]; /* in the same order as `listed` */
+    struct members listed; /* the nodes in the directive `cluster` */
+    uint64_t census;       /* a hash of the store ids that were last found empty; 0: none */
+    bool may_found;
     uint64_t logged_us, checked_us;
 };
 
@@ -84,9 +79,9 @@ void formation_begin_waiting(struct formation_wait *wait, const struct formation
 MUST_USE bool formation_continue_waiting(struct formation_wait *wait, uint64_t boot_us,
                                          struct buf *error);
 
-/* True if this node should found the cluster now: it has the smallest number, all listed nodes are
- * linked, and neither they nor a seed belongs to a cluster. If one does, this node must be added to
- * that cluster instead. */
+/* True if the last formation_continue_waiting has found that this node should found the cluster: it
+ * has the smallest number, and all listed nodes and all seeds have answered twice that they have no
+ * cluster. With a node-max-file, the nodes that may have data take the place of the seeds. */
 bool formation_may_found_cluster(const struct formation_wait *wait);
 
 /* Blocks and fails like formation_continue_waiting. REQUIRES: formation_may_found_cluster. */

@@ -49,6 +49,8 @@ struct membership {
     bool is_growing;       /* listed nodes may still lack a place in shard 0 (rejoin.c) */
     bool has_joined;       /* this process has been a member with a leader (scaling.c) */
     bool is_stopping;
+    uint64_t without_log_us; /* since when shard 0 has neither entries nor a leader; 0: it has */
+    bool is_missing_log_reported;
     uint64_t node_max; /* from options.node_max_file; 0: no limit */
 
     uint64_t now_us;
@@ -105,6 +107,9 @@ void rejoin_compare_with_list(struct membership *membership);
 /* Proposes the next change that gives a new data directory its place. REQUIRES: this node leads
  * shard 0. */
 void rejoin_step(struct membership *membership);
+
+/* Logs the remedy, once, if this node belongs to a cluster from which it receives no log. */
+void rejoin_report_missing_log(struct membership *membership);
 
 /* Returns the node that should replace this member of shard 0, or NULL. */
 const struct member *rejoin_find_successor(const struct membership *membership,

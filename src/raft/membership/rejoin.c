@@ -19,6 +19,7 @@ enum {
      * that was started with a wrong number does not displace a member that runs. */
     SILENT_US = 1000000,
     CLAIM_US = 3000000, /* a rejoining node repeats its handshake about once per second */
+    WITHOUT_LOG_US = 5000000,
 };
 
 /* ---- replacing a member ---- */
@@ -160,4 +161,27 @@ void rejoin_step(struct membership *membership)
         if (replace_member(membership, members->at[i]))
             return;
     }
+}
+
+/* ---- a node without a log ---- */
+
+/* The node must not give up its cluster by itself, because the members may only be cut off. */
+void rejoin_report_missing_log(struct membership *membership)
+{
+    const struct shard *first = replicas_get(membership->options.replicas, 0);
+    if (shard_last_index(first) != 0 || shard_leader(first) != 0) {
+        membership->without_log_us = 0;
+        return;
+    }
+    if (membership->without_log_us == 0)
+        membership->without_log_us = membership->now_us;
+    if (membership->is_missing_log_reported ||
+        membership->now_us - membership->without_log_us < WITHOUT_LOG_US)
+        return;
+    membership->is_missing_log_reported = true;
+    log_write(membership->options.log, LOG_LEVEL_WARNING,
+              "Membership: this node belongs to cluster %016llx, but has received no log. Start "
+              "the other members. If none of them has data, this node prevents a new cluster: "
+              "start it with an empty directory, and keep the old one (conf/guide/recovery.md)",
+              (ull)membership->options.identity->cluster_id);
 }

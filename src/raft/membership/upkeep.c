@@ -229,6 +229,7 @@ void membership_step(struct membership *membership, uint64_t boot_us)
     if (boot_us - membership->stepped_us >= STEP_US) {
         membership->stepped_us = boot_us;
         scaling_update_own_state(membership);
+        rejoin_report_missing_log(membership);
         propose_changes(membership);
     }
     reports_send(membership);
@@ -248,10 +249,11 @@ void membership_handle_link_up(struct membership *membership, const struct peers
         joining->member.store_id = input->link.store_id;
         joining->is_formed = input->link.cluster_id == options->identity->cluster_id;
     }
-    if (input->link.cluster_id == 0)
-        formation_send_invitation(options->peers, options->log, options->identity,
-                                  membership_first_shard_members(membership), input->node,
-                                  input->link.store_id);
+    /* A node without a member list has only the id of the cluster, whose data may be lost. */
+    const struct members *members = membership_first_shard_members(membership);
+    if (input->link.cluster_id == 0 && members->count > 0)
+        formation_send_invitation(options->peers, options->log, options->identity, members,
+                                  input->node, input->link.store_id);
 }
 
 static void receive_invitation_answer(void *ctx, const struct rpc_message *answer)
@@ -263,9 +265,10 @@ static void receive_invitation_answer(void *ctx, const struct rpc_message *answe
             membership->joining[i].is_formed = true;
     }
     if (text.size > 0)
-        log_write(membership->options.log, LOG_LEVEL_WARNING,
-                  "Membership: node %llu refused to join this cluster: %.*s", (ull)answer->node,
-                  (int)(text.size < 200 ? text.size : 200), (const char *)text.data);
+        log_write_limited(membership->options.log, membership->now_us, LOG_LEVEL_WARNING,
+                          "Membership: node %llu refused to join this cluster: %.*s",
+                          (ull)answer->node, (int)(text.size < 200 ? text.size : 200),
+                          (const char *)text.data);
 }
 
 static enum rpc_outcome answer_invitation(void *ctx, const struct rpc_message *request,

@@ -26,6 +26,14 @@ bool link_is_routine_refusal(const struct link *link)
                           link->verdict == HELLO_INTRODUCED);
 }
 
+/* Returns whether the refusal only shows that a node is not added to its cluster yet. Such a node
+ * logs by itself what it waits for. */
+bool link_is_refusal_of_waiting_node(const struct link *link)
+{
+    return link->verdict == HELLO_AWAITS_CLUSTER ||
+           (link->verdict == HELLO_NOT_A_MEMBER && link->is_application);
+}
+
 /* Returns whether the link ended because of an error, and not because a newer link replaced it or
  * this node closed it. */
 static bool has_failed(const struct link *link)
@@ -37,7 +45,10 @@ static bool has_failed(const struct link *link)
 static void log_closed_link(struct peers *peers, struct peer *peer, const struct link *link)
 {
     bool is_loss = link->state == LINK_UP && link->channel == PEERS_CONTROL;
+    bool is_warning = has_failed(link) && !link_is_refusal_of_waiting_node(link);
     struct buf why = {0};
+    if (link->state == LINK_UP && peers->self.cluster_id == 0)
+        return; /* Both ends renew these links regularly (seeds.c). */
     link_append_reason(link, &why);
     if (has_failed(link))
         (void)snprintf(peer->error, sizeof(peer->error), "%.*s", (int)why.size,
@@ -50,7 +61,7 @@ static void log_closed_link(struct peers *peers, struct peer *peer, const struct
                           (const char *)why.data);
     else if (is_loss || (has_failed(link) && !peer_is_seed(peer) &&
                          peers_is_log_message_due(peers, &peer->logged_us)))
-        log_write(peers->log, has_failed(link) ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
+        log_write(peers->log, is_warning ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
                   "Node %llu at %.100s:%u: %s: %.*s", (unsigned long long)peer->member.node,
                   peer->member.host, peer->member.port, is_loss ? "link lost" : "no link",
                   (int)why.size, (const char *)why.data);
@@ -61,13 +72,14 @@ static void log_closed_link(struct peers *peers, struct peer *peer, const struct
 
 static void start_control_link(struct peers *peers, struct peer *peer, struct link *link)
 {
+    bool is_renewal = peers->self.cluster_id == 0 && peer->contact_us != 0;
     keepalive_add_link(&peers->keepalive, link);
     peer->contact_us = peers->now.boot_us;
     peer->heartbeat_due = true;
     peer->error[0] = 0;
     peers_dial_now(peers, peer); /* The peer is back, so the other channels need not wait. */
-    log_write(peers->log, LOG_LEVEL_NOTICE, "Node %llu: link established",
-              (unsigned long long)peer->member.node);
+    log_write(peers->log, is_renewal ? LOG_LEVEL_VERBOSE : LOG_LEVEL_NOTICE,
+              "Node %llu: link established", (unsigned long long)peer->member.node);
 }
 
 void peers_activate_link(struct peers *peers, struct peer *peer, struct link *link)
@@ -127,7 +139,7 @@ static void add_link_to_counters(struct peers *peers, struct peer *peer, const s
                         link->reason == LINK_LIMIT_EXCEEDED;
     bool is_refused = (link->reason == LINK_REFUSED || link->reason == LINK_REFUSED_BY_PEER ||
                        link->reason == LINK_TLS) &&
-                      !link_is_routine_refusal(link);
+                      !link_is_routine_refusal(link) && !link_is_refusal_of_waiting_node(link);
     peers->counters.frames_refused += is_violation;
     peer->refused += is_violation || is_refused;
     peer->sent_bytes += link->sent_bytes;
@@ -156,10 +168,6 @@ void peers_close_link(struct peers *peers, struct peer *peer, enum peers_channel
     log_closed_link(peers, peer, link);
     if (at == PEERS_CONTROL && link->state != LINK_UP && has_failed(link))
         claims_note_failed_dial(peers, peer);
-    if (peer_is_seed(peer) && link->reason != LINK_DROPPED)
-        peer->claims.is_refusing = link->state != LINK_CONNECTING &&
-                                   link->verdict != HELLO_INTRODUCED &&
-                                   link->verdict != HELLO_SAME_NODE;
     peers_schedule_dial(peers, peer, channel);
     link_free(link);
 }

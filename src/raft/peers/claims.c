@@ -147,7 +147,6 @@ void claims_note_failed_dial(struct peers *peers, struct peer *peer)
 {
     struct addresses known;
     list_addresses(peers, peer, &known);
-    peer->claims.is_refusing = false;
     peer->resolved_us = 0; /* A container comes back with its name, but with a new address. */
     if (known.count == 1)
         return;

@@ -101,6 +101,7 @@ static void send_hello(struct peers *peers, struct link *link)
     const struct peer *peer = peers_find(peers, link->node);
     struct hello hello = new_greeting(peers, link, peer_is_seed(peer) ? 0 : peer->member.node,
                                       peer->member.store_id);
+    link->is_application = hello.is_applying;
     link->state = LINK_GREETING;
     link_update_events(link);
     send_greeting(link, &hello, FRAME_HELLO);
@@ -164,6 +165,7 @@ static void on_hello(struct peers *peers, struct link *link, struct bytes payloa
     link->node = hello.from_node;
     link->channel = (enum peers_channel)hello.channel;
     link->dial = hello.dial;
+    link->is_application = hello.is_applying;
     store_identity(link, &hello);
     buf_append(&link->greetings, payload);
     struct hello challenge =
@@ -347,6 +349,7 @@ static void on_proof(struct peers *peers, struct link *link, struct bytes payloa
     }
     struct hello hello = decode_greeting(link, true);
     claims_record(peers, &hello, &address, true);
+    seeds_record_member(peers, &hello, &view);
     seeds_record_new_node(peers, &hello, &address);
     claims_record_rival(peers, &hello);
     enum hello_verdict verdict = handshake_check_dialler(peers, &hello, &view);
@@ -395,6 +398,7 @@ static void on_verdict(struct peers *peers, struct link *link, struct bytes payl
     struct hello hello = decode_greeting(link, false);
     struct peer *peer = peers_find(peers, link->node);
     enum hello_verdict verdict = (enum hello_verdict)content.data[0];
+    seeds_record_member(peers, &hello, &view);
     if (peer_is_seed(peer)) {
         bool is_answer = verdict == HELLO_INTRODUCED || verdict == HELLO_AWAITS_CLUSTER;
         if (is_answer && hello_check(&hello, &peers->self) == HELLO_WELCOME)
@@ -488,7 +492,11 @@ static void continue_tls(struct peers *peers, struct link *link)
     case TLS_FAILED:
         tls_append_reason(&link->conn, &reason);
         buf_append_u8(&reason, 0);
-        link_fail(link, LINK_TLS, (const char *)reason.data);
+        /* A dialler that rejects the certificate sends an alert, which is TLS_FAILED. */
+        if (err == TLS_ENDED && !link->is_dialler)
+            link_fail(link, LINK_ENDED, NULL);
+        else
+            link_fail(link, LINK_TLS, (const char *)reason.data);
         buf_free(&reason);
         return;
     }

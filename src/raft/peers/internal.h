@@ -148,8 +148,18 @@ struct peer_claims {
     uint64_t rival_until_us; /* see peers_find_rival */
     uint64_t cluster_id, greeted_us; /* of the last handshake with a valid proof; 0: none */
     uint64_t seed_node; /* only of a seed: the number of the node that has answered; 0: none */
-    /* Only of a seed: its last dial has reached a process that did not agree to a new cluster. */
-    bool is_refusing;
+};
+
+/* The result of the last dial of a seed. */
+struct seed_dial {
+    struct peers_seed result;
+    uint64_t expiry_us; /* of PEERS_SEED_EMPTY */
+    uint64_t answered;  /* the number of the last dial for which seeds_record_answer was called */
+};
+
+/* See peers_find_recent_member. */
+struct recent_member {
+    uint64_t node, expiry_us;
 };
 
 /* The identity of the peer in the last peers_wire_handshake. */
@@ -167,6 +177,7 @@ struct peer {
     struct peers_view reported_at;
     uint64_t reported_cluster_id; /* of that view */
     struct peer_claims claims;
+    struct seed_dial seed_dial;
     struct channel channels[PEERS_CHANNELS];
     struct peer_watch watch;
     struct peer_wire wire;
@@ -241,6 +252,7 @@ struct peers {
     size_t peer_count;
     size_t seed_count; /* The last peers are the seeds. */
     bool is_applying;
+    struct recent_member recent_members[2]; /* without and with a log */
     struct peers_claim new_nodes[MEMBERS_MAX];
     /* The caller empties this list in every turn. So it never has more links than the peers had
      * then. */
@@ -289,6 +301,8 @@ void peers_update_member(struct peers *peers, struct peer *peer);
 /* The part of peers_update_member that closes no link. */
 void peers_update_address(const struct peers *peers, struct peer *peer);
 void peers_close_links_without_cluster(struct peers *peers);
+/* Closes the connections of all channels, and dials again without a delay. */
+void peers_renew_links(struct peers *peers, struct peer *peer);
 /* Returns whether this node dials the peer. Of two nodes, the one with the smaller id dials. */
 static inline bool peers_is_dialler(const struct peers *peers, const struct peer *peer)
 {
@@ -314,9 +328,13 @@ static inline bool peer_is_seed(const struct peer *peer)
     return peer->member.node >= PEERS_FIRST_SEED;
 }
 bool seeds_are_needed(const struct peers *peers);
-/* Marks each seed as not tried. During a pause of this node, it may have got a cluster. */
-void seeds_forget_dials(struct peers *peers);
-/* REQUIRES for both: the other node has proved that it has the secret. */
+/* If this node has no cluster, renews the links to the peer when their handshake is too old. */
+void seeds_expire_links(struct peers *peers, struct peer *peer);
+/* Records the end of a dial, if the peer is a seed. link NULL: no connection was begun. */
+void seeds_record_dial(const struct peers *peers, struct peer *peer, const struct link *link);
+/* REQUIRES for all three: the other node has proved that it has the secret. */
+void seeds_record_member(struct peers *peers, const struct hello *greeting,
+                         const struct peers_view *view);
 void seeds_record_answer(struct peers *peers, struct peer *seed, const struct hello *challenge,
                          struct peers_view view);
 void seeds_record_new_node(struct peers *peers, const struct hello *greeting,
@@ -335,6 +353,7 @@ void peers_apply_views(struct peers *peers); /* adds the members that the receiv
 
 bool peers_is_log_message_due(const struct peers *peers, uint64_t *logged_us);
 bool link_is_routine_refusal(const struct link *link);
+bool link_is_refusal_of_waiting_node(const struct link *link);
 void peers_schedule_dial(struct peers *peers, const struct peer *peer, struct channel *channel);
 /* Dials all channels of the peer without waiting for the delay. */
 void peers_dial_now(struct peers *peers, struct peer *peer);

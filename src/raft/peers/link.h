@@ -97,6 +97,7 @@ struct link {
     uint8_t verdict;        /* enum hello_verdict, for LINK_REFUSED and LINK_REFUSED_BY_PEER */
     bool uses_other_secret; /* the dialler has proved peers_options.other_secret */
     bool is_dialler;
+    bool is_application; /* The dialler asks for a place in the cluster. */
     enum peers_channel channel;
     uint64_t node;                 /* 0: unknown until the HELLO */
     uint64_t incarnation, dial;    /* the dialler's process and dial number, from the HELLO */

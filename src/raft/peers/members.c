@@ -16,6 +16,12 @@ static void close_links(struct peers *peers, struct peer *peer)
     }
 }
 
+void peers_renew_links(struct peers *peers, struct peer *peer)
+{
+    close_links(peers, peer);
+    peers_dial_now(peers, peer);
+}
+
 static void free_peer(struct peer *peer)
 {
     buf_free(&peer->heartbeats);
@@ -187,11 +193,8 @@ void peers_set_epoch(struct peers *peers, uint64_t epoch)
 {
     ASSERT(epoch > peers->self.epoch && peers->self.epoch != 0);
     peers->self.epoch = epoch;
-    for (size_t i = 0; i < peers->peer_count; i++) {
-        close_links(peers, peers->peers[i]);
-        for (int channel = 0; channel < PEERS_CHANNELS; channel++)
-            peers->peers[i]->channels[channel].dial_at_us = peers->now.boot_us;
-    }
+    for (size_t i = 0; i < peers->peer_count; i++)
+        peers_renew_links(peers, peers->peers[i]);
 }
 
 uint64_t peers_store_id(const struct peers *peers, uint64_t node)

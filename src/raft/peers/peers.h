@@ -242,11 +242,31 @@ uint64_t peers_node_at(const struct peers *peers, size_t at); /* node id; ordere
 void peers_add_seed(struct peers *peers, const struct member *address);
 /* Sets whether this node asks for a place in each handshake. Only then are the seeds dialled. */
 void peers_set_applying(struct peers *peers, bool is_applying);
-/* Returns true if a seed or an answering peer belongs to a cluster, if a seed was not tried yet, or
- * if a process at its address refuses this node or stays silent. */
-bool peers_may_have_cluster(const struct peers *peers);
-/* Returns whether the node with this number has just answered at the address of a seed. */
-bool peers_has_seed_answered(const struct peers *peers, uint64_t node);
+
+enum peers_seed_state {
+    PEERS_SEED_PENDING,  /* The result of a dial is not known yet. */
+    PEERS_SEED_SILENT,   /* No process was reached, or its answer has expired. */
+    PEERS_SEED_FAILING,  /* A process has accepted the connection, but has sent no verdict. */
+    PEERS_SEED_REFUSING, /* The node belongs to a cluster, waits for one, or refuses this node. */
+    PEERS_SEED_EMPTY,    /* The node has no cluster. It may be this node. */
+};
+
+struct peers_seed {
+    enum peers_seed_state state;
+    uint64_t node, store_id; /* of the node that has answered; 0: none has */
+};
+
+/* Returns false if there is no seed with this number. */
+MUST_USE bool peers_seed(const struct peers *peers, uint64_t number, struct peers_seed *out);
+/* Returns the store id of a linked node that had no cluster in its handshake; otherwise 0. While
+ * this node has no cluster, this handshake has begun within the last three seconds. */
+uint64_t peers_empty_store_id(const struct peers *peers, uint64_t node);
+/* Closes all connections that are dialled or linked, forgets the results of the seeds, and dials
+ * again. Must not be called between net_poll and the last peers_next_input. */
+void peers_repeat_handshakes(struct peers *peers);
+/* Returns a node with a cluster that has proved the secret in the last seconds, whoever has dialled
+ * and whatever the verdict was; 0: there is none. has_log: its log of shard 0 has entries. */
+uint64_t peers_find_recent_member(const struct peers *peers, bool has_log);
 /* Returns the id of the cluster that this node has met while it has none, or 0. The node then
  * accepts no other directories for the members, and no link with a node without a cluster. */
 uint64_t peers_awaited_cluster(const struct peers *peers);

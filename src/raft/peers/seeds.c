@@ -3,7 +3,12 @@
  * members, which refuse it, and record it as a new node for raft/membership/.
  *
  * A seed is a peer with a number that no node has. So it shares the lookup of names, the delays and
- * the handshake with the other peers. */
+ * the handshake with the other peers.
+ *
+ * Only a handshake states whether a node has a cluster; heartbeats do not. So for a node without a
+ * cluster, each handshake expires at its deadline, which counts from the start of the connection.
+ * The node then renews the link. So its knowledge is recent also after a pause or a silent cut, and
+ * each member that it is linked to invites it again. */
 #include <stdio.h>
 
 #include "raft/peers/internal.h"
@@ -25,55 +30,6 @@ void peers_add_seed(struct peers *peers, const struct member *address)
 void peers_set_applying(struct peers *peers, bool is_applying)
 {
     peers->is_applying = is_applying;
-}
-
-static bool is_answering(const struct peers *peers, const struct peer *peer)
-{
-    return peer != NULL && peer->claims.greeted_us != 0 &&
-           peers->now.boot_us - peer->claims.greeted_us < APPLICATION_US;
-}
-
-static bool seed_may_have_cluster(const struct peers *peers, const struct peer *seed)
-{
-    const struct link *link = seed->channels[PEERS_CONTROL].link;
-    bool is_connected = link != NULL && link->state != LINK_CONNECTING;
-    return seed->claims.cluster_id != 0 || seed->claims.is_refusing || seed->error[0] == 0 ||
-           (is_connected && !is_answering(peers, seed));
-}
-
-bool peers_may_have_cluster(const struct peers *peers)
-{
-    for (size_t i = 0; i < peers_count(peers); i++) {
-        if (is_answering(peers, peers->peers[i]) && peers->peers[i]->claims.cluster_id != 0)
-            return true;
-    }
-    for (size_t i = peers_count(peers); i < peers->peer_count; i++) {
-        if (seed_may_have_cluster(peers, peers->peers[i]))
-            return true;
-    }
-    return false;
-}
-
-bool peers_has_seed_answered(const struct peers *peers, uint64_t node)
-{
-    for (size_t i = peers_count(peers); i < peers->peer_count; i++) {
-        if (peers->peers[i]->claims.seed_node == node && is_answering(peers, peers->peers[i]))
-            return true;
-    }
-    return false;
-}
-
-void seeds_forget_dials(struct peers *peers)
-{
-    for (size_t i = peers_count(peers); i < peers->peer_count; i++) {
-        struct peer *seed = peers->peers[i];
-        struct link *link = seed->channels[PEERS_CONTROL].link;
-        if (link != NULL) {
-            link_fail(link, LINK_DROPPED, NULL);
-            peers_close_link(peers, seed, PEERS_CONTROL);
-        }
-        seed->error[0] = 0;
-    }
 }
 
 bool seeds_are_needed(const struct peers *peers)
@@ -98,13 +54,108 @@ void seeds_record_answer(struct peers *peers, struct peer *seed, const struct he
     seed->claims.cluster_id = challenge->cluster_id;
     seed->claims.greeted_us = peers->now.boot_us;
     seed->claims.seed_node = challenge->from_node;
+    seed->seed_dial.answered = challenge->dial;
     (void)snprintf(seed->error, sizeof(seed->error), "node %llu, which belongs to %s cluster",
                    (unsigned long long)challenge->from_node,
                    challenge->cluster_id != 0 ? "a" : "no");
     (void)peers_store_view(peers, challenge, &view);
 }
 
+/* ---- what a node without a cluster knows about the others ---- */
+
+/* A link of a simulator has no handshake, and so no deadline. */
+static bool has_expired(const struct peers *peers, const struct link *link)
+{
+    return link != NULL && link->deadline_us != 0 && peers->now.boot_us >= link->deadline_us;
+}
+
+/* All channels are closed together. Otherwise watch.c of the peer would take one for dead. */
+void seeds_expire_links(struct peers *peers, struct peer *peer)
+{
+    for (int i = 0; peers->self.cluster_id == 0 && i < PEERS_CHANNELS; i++) {
+        if (!has_expired(peers, peer_active_link(peer, (enum peers_channel)i)))
+            continue;
+        peers_renew_links(peers, peer);
+        if (peer->resolved_us != 0)
+            peer->resolved_us = peers->now.boot_us; /* A slow lookup must not delay the link. */
+    }
+}
+
+uint64_t peers_empty_store_id(const struct peers *peers, uint64_t node)
+{
+    const struct peer *peer = peers_find(peers, node);
+    const struct link *control = peer == NULL ? NULL : peer_active_link(peer, PEERS_CONTROL);
+    bool can_be_invited = control != NULL && peer_active_link(peer, PEERS_FORWARD) != NULL;
+    return can_be_invited && control->cluster_id == 0 ? control->store_id : 0;
+}
+
+static struct peers_seed result_of_dial(const struct peers *peers, const struct peer *seed,
+                                        const struct link *link)
+{
+    if (link == NULL || link->state == LINK_CONNECTING)
+        return (struct peers_seed){.state = PEERS_SEED_SILENT};
+    if (link->reason != LINK_REFUSED && link->reason != LINK_REFUSED_BY_PEER)
+        return (struct peers_seed){.state = PEERS_SEED_FAILING};
+    if (link->verdict == HELLO_SAME_NODE)
+        return (struct peers_seed){PEERS_SEED_EMPTY, peers->self.node, peers->self.store_id};
+    if (link->dial != seed->seed_dial.answered)
+        return (struct peers_seed){.state = PEERS_SEED_REFUSING};
+    bool is_empty = link->verdict == HELLO_INTRODUCED && link->cluster_id == 0;
+    return (struct peers_seed){is_empty ? PEERS_SEED_EMPTY : PEERS_SEED_REFUSING,
+                               seed->claims.seed_node, link->store_id};
+}
+
+void seeds_record_dial(const struct peers *peers, struct peer *peer, const struct link *link)
+{
+    if (!peer_is_seed(peer))
+        return;
+    peer->seed_dial.result = result_of_dial(peers, peer, link);
+    peer->seed_dial.expiry_us = link == NULL ? 0 : link->deadline_us;
+}
+
+bool peers_seed(const struct peers *peers, uint64_t number, struct peers_seed *out)
+{
+    const struct peer *seed = peers_find(peers, number);
+    if (seed == NULL)
+        return false;
+    const struct link *link = seed->channels[PEERS_CONTROL].link;
+    *out = seed->seed_dial.result;
+    if (out->state == PEERS_SEED_EMPTY && peers->now.boot_us >= seed->seed_dial.expiry_us)
+        *out = (struct peers_seed){.state = PEERS_SEED_SILENT};
+    if (out->state == PEERS_SEED_SILENT && link != NULL && link->state != LINK_CONNECTING)
+        out->state = PEERS_SEED_PENDING;
+    return true;
+}
+
+void peers_repeat_handshakes(struct peers *peers)
+{
+    for (size_t i = 0; i < peers->peer_count; i++) {
+        peers_renew_links(peers, peers->peers[i]);
+        peers->peers[i]->seed_dial = (struct seed_dial){0};
+    }
+}
+
+void seeds_record_member(struct peers *peers, const struct hello *greeting,
+                         const struct peers_view *view)
+{
+    if (greeting->cluster_id != 0)
+        peers->recent_members[view->last_index != 0] =
+            (struct recent_member){greeting->from_node, peers->now.boot_us + APPLICATION_US};
+}
+
+uint64_t peers_find_recent_member(const struct peers *peers, bool has_log)
+{
+    const struct recent_member *member = &peers->recent_members[has_log];
+    return peers->now.boot_us < member->expiry_us ? member->node : 0;
+}
+
 /* ---- a cluster that no longer exists ---- */
+
+static bool is_answering(const struct peers *peers, const struct peer *peer)
+{
+    return peer != NULL && peer->claims.greeted_us != 0 &&
+           peers->now.boot_us - peer->claims.greeted_us < APPLICATION_US;
+}
 
 /* An old answer proves nothing, because the node may have joined the cluster since. Another cluster
  * may have the data, too: that of a recovery or a restore. */

@@ -170,6 +170,7 @@ static void store_resolved_address(struct peers *peers, const struct resolution 
                   "Node %llu: the host name %.200s cannot be resolved",
                   (unsigned long long)peer->member.node, peer->member.host);
     claims_note_failed_dial(peers, peer);
+    seeds_record_dial(peers, peer, NULL);
     /* The name of a container may be missing for a long time, so lookups back off like dials. */
     for (int channel = 0; channel < PEERS_CHANNELS; channel++) {
         if (peer->channels[channel].link == NULL)
@@ -209,6 +210,7 @@ static void dial_channel(struct peers *peers, struct peer *peer, enum peers_chan
         (void)snprintf(peer->error, sizeof(peer->error), "cannot connect: %s", strerror(errno));
         if (at == PEERS_CONTROL)
             claims_note_failed_dial(peers, peer);
+        seeds_record_dial(peers, peer, NULL);
         peers_schedule_dial(peers, peer, channel);
         return;
     }
@@ -258,6 +260,7 @@ static void tick_peer(struct peers *peers, struct peer *peer, bool is_heartbeat_
 {
     peer->requests_delivered = 0;
     peer->tick_entry_bytes = 0;
+    seeds_expire_links(peers, peer);
     for (int channel = 0; channel < PEERS_CHANNELS; channel++)
         tick_channel(peers, peer, (enum peers_channel)channel);
     if (is_heartbeat_due) {
@@ -266,10 +269,12 @@ static void tick_peer(struct peers *peers, struct peer *peer, bool is_heartbeat_
     }
     for (int channel = 0; channel < PEERS_CHANNELS; channel++) {
         struct link *link = peer->channels[channel].link;
-        if (link != NULL && link->reason != LINK_OK)
+        if (link != NULL && link->reason != LINK_OK) {
+            seeds_record_dial(peers, peer, link);
             peers_close_link(peers, peer, (enum peers_channel)channel);
-        else if (link != NULL && is_heartbeat_due)
+        } else if (link != NULL && is_heartbeat_due) {
             link_shrink_buffers(link);
+        }
     }
     peer->heartbeat_due |= is_heartbeat_due && peer_active_link(peer, PEERS_CONTROL) != NULL;
 }
@@ -300,19 +305,19 @@ static void log_refused_connection(struct peers *peers, const struct link *link)
     buf_free(&why);
 }
 
-/* A node closes its dial request as soon as it has the link, even before its greeting. */
-static bool is_abandoned(const struct peers *peers, const struct peer *peer,
-                         const struct link *link)
+/* A node may close a dial at any step, for example a dial request as soon as it has the link. If it
+ * objects to this node, it sends the reason first. */
+static bool is_abandoned(const struct link *link)
 {
     return (link->reason == LINK_ENDED || link->reason == LINK_BROKEN) &&
-           (link->received_bytes == 0 || (peer != NULL && peers_is_dialler(peers, peer)));
+           (link->received_bytes == 0 || link->node != 0);
 }
 
 static void close_failed_handshake(struct peers *peers, struct link *link)
 {
     struct peer *peer = link->node == 0 ? NULL : peers_find(peers, link->node);
     if (!link_is_routine_refusal(link) && link->verdict != HELLO_SAME_NODE &&
-        !is_abandoned(peers, peer, link)) {
+        !link_is_refusal_of_waiting_node(link) && !is_abandoned(link)) {
         if (peer != NULL)
             peer->refused++;
         peers->counters.connections_refused++;
@@ -355,10 +360,7 @@ static bool heartbeat_is_due(struct peers *peers)
 void peers_tick(struct peers *peers, struct turn_time now)
 {
     ASSERT(now.boot_us >= peers->now.boot_us);
-    bool was_paused = now.boot_us - peers->now.boot_us > DIAL_MAX_US;
     peers->now = now;
-    if (was_paused)
-        seeds_forget_dials(peers);
     peers->next_at = 0;
     atomic_store(&peers->keepalive.turn_us, now.boot_us);
     if (peers->resolver != NULL)

@@ -177,6 +177,33 @@ static void an_acceptor_with_a_certificate_of_another_authority_is_refused(void 
     BOX_UNTIL(&box, strstr(box_status(&box, 0, 1).error, "TLS error: ") != NULL);
 }
 
+static void a_dialler_that_rejects_the_certificate_is_reported_by_the_acceptor(void **state)
+{
+    (void)state;
+    use_tls(1, OTHER_CERT, OTHER_KEY, CA);
+    box_open_all(&box);
+    peers_remove_member(box.nodes[1].peers, 1); /* Only node 1 dials. */
+    BOX_UNTIL(&box, box_logged(&box, "failed: TLS error: "));
+}
+
+/* The loop lets the dialler close its connections at each step of the handshakes. */
+static void a_dial_that_is_abandoned_at_any_step_is_no_refusal(void **state)
+{
+    (void)state;
+    box_open_all(&box);
+    struct peers_member member = box_member(&box, 1);
+    peers_remove_member(box.nodes[1].peers, 1);
+    for (int steps = 1; steps <= 3; steps++) {
+        for (int turn = 0; turn < steps; turn++)
+            box_turns(&box);
+        peers_remove_member(box.nodes[0].peers, 2);
+        for (int turn = 0; turn < 5; turn++)
+            box_turns(&box);
+        assert_int_equal(peers_set_member(box.nodes[0].peers, &member), PEERS_OK);
+    }
+    assert_false(box_logged(&box, "closed the connection"));
+}
+
 /* A valid certificate does not replace the secret. */
 static void another_secret_is_refused_inside_tls(void **state)
 {
@@ -264,6 +291,8 @@ int main(void)
         TEST(a_dialler_with_tls_is_refused_by_a_node_without),
         TEST(a_dialler_with_a_certificate_of_another_authority_is_refused),
         TEST(an_acceptor_with_a_certificate_of_another_authority_is_refused),
+        TEST(a_dialler_that_rejects_the_certificate_is_reported_by_the_acceptor),
+        TEST(a_dial_that_is_abandoned_at_any_step_is_no_refusal),
         TEST(another_secret_is_refused_inside_tls),
         TEST(new_links_use_certificates_that_were_loaded_later),
         TEST(errors_name_files_that_cannot_be_read),
