@@ -1,5 +1,6 @@
 """Nodes join by the address of any member, and leave when they exceed the node-max-file."""
 
+import itertools
 import os
 import shutil
 import signal
@@ -245,6 +246,17 @@ def test_a_founder_dials_its_seeds_again_after_a_pause(tmp_path):
         cluster.resume(2)
         wait_for(lambda: founder.log().count("A new one needs") > notes, SECONDS)
         assert "founded cluster" not in founder.log()
+
+
+def test_a_cluster_is_founded_although_handshakes_take_long_and_begin_at_different_times():
+    with Cluster(3, start=False, has_links=True) as cluster:
+        for way in itertools.permutations((1, 2, 3), 2):
+            cluster.links.slow(*way, 0.55)
+        for number in (2, 1):
+            cluster[number].start(wait=False)
+        wait_for_line(cluster[1], "link established")
+        cluster[3].start(wait=False)
+        wait_for_line(cluster[1], "founded cluster")
 
 
 def test_a_waiting_node_does_not_wait_for_a_member_that_was_removed(tmp_path):

@@ -123,11 +123,18 @@ void formation_send_invitation(struct peers *peers, struct log *log,
 
 /* ---- getting a cluster ---- */
 
+static bool is_founder(const struct formation_wait *wait)
+{
+    return wait->listed.at[0].node == wait->options.identity->node_id;
+}
+
 void formation_begin_waiting(struct formation_wait *wait, const struct formation_options *options,
                              const struct members *listed)
 {
     ASSERT(options->identity->cluster_id == 0 && options->peers != NULL);
     *wait = (struct formation_wait){.options = *options, .listed = *listed};
+    if (is_founder(wait))
+        peers_renew_links_together(options->peers);
 }
 
 /* Makes this node a member of the cluster. The identity is written durably before another node
@@ -245,11 +252,6 @@ static uint64_t read_last_volume(const struct formation_options *options)
 {
     struct node_max node_max = read_node_max(options);
     return node_max.knows_volumes ? node_max.with_data : 0;
-}
-
-static bool is_founder(const struct formation_wait *wait)
-{
-    return wait->listed.at[0].node == wait->options.identity->node_id;
 }
 
 /* Returns the store id of a listed node if it has no cluster; otherwise 0. */

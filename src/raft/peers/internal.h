@@ -253,6 +253,7 @@ struct peers {
     size_t seed_count; /* The last peers are the seeds. */
     bool is_applying;
     struct recent_member recent_members[2]; /* without and with a log */
+    bool renews_links_together;
     struct peers_claim new_nodes[MEMBERS_MAX];
     /* The caller empties this list in every turn. So it never has more links than the peers had
      * then. */

@@ -261,6 +261,9 @@ MUST_USE bool peers_seed(const struct peers *peers, uint64_t number, struct peer
 /* Returns the store id of a linked node that had no cluster in its handshake; otherwise 0. While
  * this node has no cluster, this handshake has begun within the last three seconds. */
 uint64_t peers_empty_store_id(const struct peers *peers, uint64_t node);
+/* While this node has no cluster, all its links begin again when one is three seconds old. On a
+ * slow network, links that began at different times might never be usable at the same moment. */
+void peers_renew_links_together(struct peers *peers);
 /* Closes all connections that are dialled or linked, forgets the results of the seeds, and dials
  * again. Must not be called between net_poll and the last peers_next_input. */
 void peers_repeat_handshakes(struct peers *peers);

@@ -70,15 +70,36 @@ static bool has_expired(const struct peers *peers, const struct link *link)
 }
 
 /* All channels are closed together. Otherwise watch.c of the peer would take one for dead. */
+static void renew_links(struct peers *peers, struct peer *peer)
+{
+    peers_renew_links(peers, peer);
+    if (peer->resolved_us != 0)
+        peer->resolved_us = peers->now.boot_us; /* A slow lookup must not delay the link. */
+}
+
+static void renew_other_links(struct peers *peers, const struct peer *expired)
+{
+    for (size_t i = 0; i < peers->peer_count; i++) {
+        struct peer *peer = peers->peers[i];
+        if (peer != expired && !peer_is_seed(peer) && peer->channels[PEERS_CONTROL].link != NULL)
+            renew_links(peers, peer);
+    }
+}
+
 void seeds_expire_links(struct peers *peers, struct peer *peer)
 {
     for (int i = 0; peers->self.cluster_id == 0 && i < PEERS_CHANNELS; i++) {
         if (!has_expired(peers, peer_active_link(peer, (enum peers_channel)i)))
             continue;
-        peers_renew_links(peers, peer);
-        if (peer->resolved_us != 0)
-            peer->resolved_us = peers->now.boot_us; /* A slow lookup must not delay the link. */
+        renew_links(peers, peer);
+        if (peers->renews_links_together)
+            renew_other_links(peers, peer);
     }
+}
+
+void peers_renew_links_together(struct peers *peers)
+{
+    peers->renews_links_together = true;
 }
 
 uint64_t peers_empty_store_id(const struct peers *peers, uint64_t node)
