@@ -73,8 +73,8 @@ const char *hello_verdict_text(enum hello_verdict verdict)
         [HELLO_INVALID] = "invalid handshake; is the other end a Quoin node?",
         [HELLO_PROTOCOL_DIFFERS] =
             "different versions of the protocol between nodes: upgrade the older program",
-        [HELLO_CLUSTER_DIFFERS] = "different cluster ids: emptying a directory lets it join, but "
-                                  "may destroy the only copy of data",
+        [HELLO_CLUSTER_DIFFERS] = ("different cluster ids: emptying a directory lets it join, but "
+                                   "may destroy the only copy of data"),
         [HELLO_WRONG_NODE] = "the dialled address belongs to another node id",
         [HELLO_WRONG_STORE] = "the dialled node has another store id: its directory is new",
         [HELLO_NOT_A_MEMBER] = "the dialling node is not a member of the cluster (RAFT ADD)",
