@@ -114,6 +114,21 @@ static bool is_replica(void *context)
 
 /* ---- recovery ---- */
 
+/* The log must have one group for each shard, and no other group: the votes of a missing group are
+ * lost, and nothing would compact the entries of a group without a shard. */
+static bool check_wal_groups(const struct node *node, struct buf *error)
+{
+    for (uint32_t id = 0; id < WAL_GROUPS_MAX; id++) {
+        bool has_group = wal_has_group(node->wal, id);
+        if (has_group == (id < node->shard_count))
+            continue;
+        buf_printf(error, "%s: the log %s shard %u, but quoin.id has %u shards",
+                   node->directory.wal_dir, has_group ? "has" : "lacks", id, node->shard_count);
+        return false;
+    }
+    return true;
+}
+
 /* Opens and reads the write-ahead log. If the log is damaged, the start fails. A torn tail is cut
  * off and reported in the server log. */
 static bool open_wal(struct node *node, struct wal_recovery **recovery, struct buf *error)
@@ -142,7 +157,7 @@ static bool open_wal(struct node *node, struct wal_recovery **recovery, struct b
     node->directory.has_lost_promises = err == WAL_GONE || err == WAL_DAMAGED;
     if (node->directory.has_lost_promises && node->directory.identity.members.count != 1)
         shard_append_repair_command(node_id(node), error);
-    return err == WAL_OK &&
+    return err == WAL_OK && check_wal_groups(node, error) &&
            (journal == NULL || wal_make_volatile(node->wal, journal, *recovery, error));
 }
 

@@ -84,7 +84,7 @@ def forged_batch(segment, offset, version):
 
 def test_a_value_that_looks_like_a_batch_does_not_keep_the_server_from_starting():
     """Old values of clients follow the last batch of a reused segment."""
-    for version in (1, 2):
+    for version in (1, 3):
         with filled() as server:
             path = last_segment(server)
             segment = int(os.path.basename(path).split(".")[0], 16)
@@ -193,11 +193,11 @@ def test_a_directory_of_another_format_is_refused():
         path = files(server, "quoin.id")[0]
         with open(path) as file:
             text = file.read()
-        assert text.startswith("quoin-id 14\n"), text
-        for number, age in ((5, "older"), (15, "newer")):
+        assert text.startswith("quoin-id 15\n"), text
+        for number, age in ((5, "older"), (16, "newer")):
             with open(path, "w") as file:
-                file.write(text.replace("quoin-id 14\n", f"quoin-id {number}\n", 1))
-            is_refused(server, f"quoin.id: format {number} is {age} than format 14")
+                file.write(text.replace("quoin-id 15\n", f"quoin-id {number}\n", 1))
+            is_refused(server, f"quoin.id: format {number} is {age} than format 15")
 
 
 def test_a_damaged_identity_is_refused():

@@ -89,14 +89,16 @@ static void put_log(struct trace *trace, struct buf *out)
     struct wal_scan scan;
     struct buf error = {0};
     (void)snprintf(dir, sizeof(dir), "%s/wal", machine_of(trace)->dir);
-    wal_scan_init(&scan, dir, 1, trace->store_id);
+    wal_scan_init(&scan, dir, trace->store_id);
     if (scan_segments(trace, dir, &scan, &error)) {
-        const struct wal_group_state *group = &scan.replay.groups[0].state;
+        struct wal_recovery *recovery = wal_replay_move_to_recovery(&scan.replay);
+        const struct wal_group_state *group = wal_recovery_group(recovery, 0);
         buf_printf(out, "\"base\":%llu,\"bt\":%llu,\"mark\":%llu,\"ents\":[",
                    (unsigned long long)group->base.index, (unsigned long long)group->base.term,
                    (unsigned long long)group->flushed.index);
         put_entries(group, out);
         buf_append_string(out, "]");
+        wal_recovery_free(recovery);
     } else {
         buf_printf(out, "\"damaged\":\"%.*s\"", (int)error.size, (const char *)error.data);
     }

@@ -7,12 +7,13 @@ import json
 import os
 import re
 import shutil
+import struct
 import subprocess
 
 import pytest
 
-from admin import ADMIN
-from data_files import batches, files, flip, last_segment, blob_files
+from admin import ADMIN, admin
+from data_files import batches, files, flip, last_segment, blob_files, xxh3
 from quoin import Server, StartFailed, ask, same, wait_for
 
 COUNT = 300
@@ -201,6 +202,35 @@ def test_damage_before_the_tail_is_reported_with_file_and_offset():
         assert str(offset) in report["log"]["error"], report["log"]["error"]
         same(report["log"]["segments"][-1]["end"], offset)
         must_be_refused_as_told(server, report)
+
+
+def append_record(server, kind, group):
+    """Appends a batch with one record whose index and term are 0, by src/raft/wal/FORMAT.md."""
+    path = last_segment(server)
+    offset, size, number = batches(path)[-1]
+    with open(path, "r+b") as file:
+        first = file.read(56)
+        head = first[:16] + struct.pack("<QQQ", number + 1, number, 88)
+        rest = first[48:] + struct.pack("<II", kind, group) + bytes(24)
+        checksum = xxh3(head + bytes(8) + rest, offset + size)
+        file.seek(offset + size)
+        file.write(head + struct.pack("<Q", checksum) + rest)
+
+
+@pytest.mark.parametrize("kind, group, words, others",
+                         [(8, 5, "has shard 5", [5]), (9, 1, "lacks shard 1", [])],
+                         ids=["added", "dropped"])
+def test_a_log_with_other_groups_than_shards_is_read_but_starts_no_node(kind, group, words, others):
+    with filled(shards=2, flush_age_ms=3600000) as server:
+        server.kill()
+        append_record(server, kind, group)
+        report = inspect(server)
+        same(report["log"]["error"], "")
+        same([one["group"] for one in report["other_groups"]], others)
+        assert f"the log {words}, but quoin.id has 2 shards" in report["refusal"], report["refusal"]
+        must_be_refused_as_told(server, report)
+        # A recovery shows its plan (3), unless the only entries of a shard were dropped (1).
+        admin("recover", "--dir", server.data, code=3 if others else 1)
 
 
 def test_a_missing_current_is_reported():

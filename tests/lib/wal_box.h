@@ -149,7 +149,7 @@ BOX_UNUSED static void box_compact(struct box *box, uint32_t group, uint64_t ind
 
 BOX_UNUSED static const struct wal_group_state *box_group(const struct box *box, uint32_t group)
 {
-    assert_true(group < box->recovery->group_count);
+    assert_true(wal_recovery_group(box->recovery, group)->exists);
     return &box->recovery->groups[group];
 }
 

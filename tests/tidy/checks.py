@@ -173,7 +173,8 @@ def nothing_mutable_is_global(tree):
 # steps of its own; what a name here stands for inside its own file is a call for its callers.
 DURABLE_CALL = re.compile(
     r"\bops->(?:sync|sync_dir|rename|remove|allocate|write|make_dir|destroy|push_out)\s*\("
-    r"|\b(?:wal_put_(?:mark|base|reset|hard_state)|identity_write|lock_take)\s*\(")
+    r"|\b(?:wal_put_(?:mark|base|reset|hard_state)|wal_(?:add|drop)_group"
+    r"|identity_write|lock_take)\s*\(")
 DURABLE_HELPERS = {"src/raft/wal/writer.c": ["sync_file", "sync_dir"]}
 # The nodes of the crash matrix have no journal. twin_file_test.c and `sim_node --cache` crash it.
 OUTSIDE_THE_MATRIX = {"src/raft/wal/twin_file.c": ["sync_and_read", "overwrite", "write_next_copy"],

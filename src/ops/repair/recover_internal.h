@@ -23,7 +23,7 @@ MUST_USE bool recover_list_rows(struct kv *kv, uint8_t kind, enum row_op op, str
 static inline struct entry *recover_entry(const struct recover_plan *plan, uint32_t shard,
                                           uint64_t index)
 {
-    const struct wal_group_state *group = &plan->log->groups[shard];
+    const struct wal_group_state *group = wal_recovery_group(plan->log, shard);
     ASSERT(index > group->base.index && index <= group->base.index + group->entry_count);
     return group->entries[index - group->base.index - 1];
 }

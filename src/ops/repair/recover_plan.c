@@ -91,7 +91,7 @@ static enum wal_err scan_log(struct disk *disk, const char *dir, struct recover_
     enum disk_err listed = disk->ops->list_dir(disk, dir, &names);
     enum wal_err err =
         listed == DISK_ABSENT || repair_check(listed, dir, error) ? WAL_OK : WAL_DISK;
-    wal_scan_init(&scan, dir, (uint32_t)plan->old.shards, plan->old.store_id);
+    wal_scan_init(&scan, dir, plan->old.store_id);
     for (const char *at = NULL; err == WAL_OK && (at = path_next_name(&names, at)) != NULL;)
         err = scan_segment(disk, &scan, at, *end, error);
     if (err == WAL_OK)
@@ -249,7 +249,7 @@ static bool log_has(const struct wal_group_state *group, struct wal_position pos
  * (L11). */
 static bool add_entries(struct recover_plan *plan, uint32_t id, struct buf *error)
 {
-    const struct wal_group_state *group = &plan->log->groups[id];
+    const struct wal_group_state *group = wal_recovery_group(plan->log, id);
     struct recover_shard *shard = &plan->shards[id];
     while (shard->last.index < group->base.index + group->entry_count) {
         const struct entry *entry = recover_entry(plan, id, shard->last.index + 1);
@@ -267,7 +267,7 @@ static bool add_entries(struct recover_plan *plan, uint32_t id, struct buf *erro
 static bool compare_with_log(struct recover_plan *plan, uint32_t id, bool is_installed,
                              struct buf *error)
 {
-    const struct wal_group_state *group = &plan->log->groups[id];
+    const struct wal_group_state *group = wal_recovery_group(plan->log, id);
     struct wal_position applied = plan->shards[id].last;
     if (applied.index < group->flushed.index)
         return refuse_shard(id, "rows are lost, because LevelDB is behind the log", error);
@@ -285,8 +285,8 @@ static void survey_log(struct recover_plan *plan, uint32_t id)
 {
     const struct recover_shard *shard = &plan->shards[id];
     struct txn_unseen unseen = {shard->last.index, shard->stamp_us};
-    if (plan->log != NULL && log_has(&plan->log->groups[id], shard->last))
-        unseen.index = plan->log->groups[id].base.index;
+    if (plan->log != NULL && log_has(wal_recovery_group(plan->log, id), shard->last))
+        unseen.index = wal_recovery_group(plan->log, id)->base.index;
     for (uint64_t index = shard->last.index; index > unseen.index; index--) {
         const struct entry *entry = recover_entry(plan, id, index);
         if (entry->kind != ENTRY_ROWS || entry->size < ENTRY_STAMP_SIZE)

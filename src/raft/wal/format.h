@@ -6,7 +6,7 @@
 #include "raft/wal/wal.h"
 
 enum {
-    WAL_FORMAT = 2,
+    WAL_FORMAT = 3,
     WAL_HEADER_SIZE = 56,
     WAL_CHECKSUM_AT = 40, /* offset in the header; the checksum counts these bytes as zero */
     WAL_RECORD_SIZE = 28, /* size of the fixed part of a record */
@@ -33,8 +33,10 @@ enum wal_record_kind {
      * index to `index`. The payload contains the members. */
     WAL_RECORD_RESET = 6,
     /* Identifies the log. Every segment begins with such a record, and no other place has one.
-     * `group` contains the number of groups, and `index` the store id. */
+     * `group` contains the number of groups in the opening, and `index` the store id. */
     WAL_RECORD_STORE = 7,
+    WAL_RECORD_ADD = 8,  /* the group begins to exist, with term 0 and without entries */
+    WAL_RECORD_DROP = 9, /* the group is deleted, with all that its earlier records have stored */
 };
 
 struct wal_header {
@@ -100,7 +102,7 @@ enum wal_next {
 };
 
 /* Reads the first record of *rest and removes it from there; its payload borrows from *rest.
- * Verifies kind, sizes and ranges (L11), but not the group number. */
+ * Verifies kind, sizes and ranges (L11), but not the id of the group. */
 enum wal_next wal_next_record(struct bytes *rest, struct wal_record *record);
 
 /* These functions write and parse file names, which have 16 hex digits and ".wal" or ".spare".

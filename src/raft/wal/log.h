@@ -1,34 +1,10 @@
 /* The internals of struct wal, which open.c (opening) and wal.c (running) share.
  *
- * Two batches alternate: one collects while the WAL thread writes the other. Three versions of a
- * group's state exist at the same time: `collected` includes the collecting batch, `submitted` the
- * batch that was handed over last, and `spans` the batch that was written last. */
+ * Two batches alternate: one collects while the WAL thread writes the other. */
 #pragma once
 
-#include "raft/wal/live.h"
-#include "raft/wal/terms.h"
+#include "raft/wal/groups.h"
 #include "raft/wal/writer.h"
-
-/* The state of one group that the first batch of each segment repeats. */
-struct wal_opening_state {
-    struct wal_hard_state hard;
-    struct wal_position base;
-    struct wal_position flushed;
-    struct buf members;
-};
-
-struct wal_group {
-    struct wal_opening_state collected; /* the state after the collecting batch */
-    /* The state after the last submitted batch. The first batch of the next segment contains this
-     * state. */
-    struct wal_opening_state submitted;
-    struct wal_terms terms; /* the term of each index above the collected log start */
-    /* The last index, including the collecting batch; the log start if there are no entries. */
-    uint64_t last;
-    /* The segments that contain live entries, as of the last written batch. */
-    struct wal_spans spans;
-    bool changed; /* `collected` differs from `submitted` */
-};
 
 struct wal_segment {
     uint64_t number;
@@ -84,16 +60,16 @@ enum wal_trouble {
 struct wal {
     char *dir;
     uint64_t store_id;
-    uint32_t group_count;
     enum wal_sync sync;
-    struct wal_group *groups;
+    uint32_t group_count; /* the groups that exist after the collecting batch */
+    struct wal_groups groups;
     struct journal *journal; /* NULL: the log is not volatile */
 
     struct wal_batch batches[2];
     struct wal_batch *collecting;
     struct wal_batch *in_flight; /* handed to the worker or waiting for a retry; NULL: none */
     uint64_t batch_number;       /* number of the collecting batch */
-    /* The numbers of the groups that the collecting batch has changed, as uint32_t. */
+    /* The ids of the groups that the collecting batch has changed, as uint32_t. */
     struct buf changed;
     struct buf written_groups; /* the groups that the batch in flight has changed */
 
@@ -143,7 +119,7 @@ struct wal {
 };
 
 /* Fills `opening` with the first batch of a segment: the store's id and the submitted state of
- * every group. */
+ * every group that exists in this state. */
 void wal_fill_opening_batch(const struct wal *wal, struct wal_batch *opening);
 
 /* Updates the list of segments, the sizes and the counters from the writer's state. Call after each

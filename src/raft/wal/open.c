@@ -290,7 +290,8 @@ static void restore_group(struct wal_group *group, struct wal_replay_group *repl
     const struct wal_group_state *state = &replayed->state;
     /* wal_replay_finish has verified that no entry is missing. */
     ASSERT(state->entry_count == 0 || state->entries[0]->index == state->base.index + 1);
-    struct wal_opening_state facts = {state->hard, state->base, state->flushed, {0}};
+    struct wal_opening_state facts = {
+        .exists = true, .hard = state->hard, .base = state->base, .flushed = state->flushed};
     group->collected = group->submitted = facts;
     buf_append(&group->collected.members, buf_bytes(&state->members));
     buf_append(&group->submitted.members, buf_bytes(&state->members));
@@ -305,15 +306,14 @@ static void restore_group(struct wal_group *group, struct wal_replay_group *repl
 static struct wal *build_log(const struct wal_options *options, struct found *found,
                              struct wal_scan *scan)
 {
-    ASSERT(scan->replay.group_count == options->group_count);
     struct wal *wal = mem_zero(sizeof(*wal));
     wal->dir = mem_copy_string(options->dir);
     wal->store_id = options->store_id;
-    wal->group_count = options->group_count;
+    wal->group_count = scan->replay.group_count;
     wal->sync = options->sync;
-    wal->groups = mem_zero(options->group_count * sizeof(*wal->groups));
-    for (uint32_t i = 0; i < options->group_count; i++)
-        restore_group(&wal->groups[i], &scan->replay.groups[i]);
+    for (uint32_t id = 0; id < scan->replay.group_end; id++)
+        if (scan->replay.groups[id].state.exists)
+            restore_group(wal_groups_insert(&wal->groups, id), &scan->replay.groups[id]);
     wal_batch_init(&wal->batches[0]);
     wal_batch_init(&wal->batches[1]);
     wal_batch_init(&wal->task.opening);
@@ -466,6 +466,9 @@ static enum wal_err recover_log(struct found *found, struct wal_scan *scan,
         err = cut_torn_tail(found, scan, note);
     if (err != WAL_OK)
         return err;
+    bool is_new = scan->expected == 0;
+    for (uint32_t id = 0; is_new && id < options->group_count; id++)
+        wal_replay_add_group(&scan->replay, id);
     *out = build_log(options, found, scan);
     return start_log(*out, found);
 }
@@ -481,7 +484,7 @@ enum wal_err wal_open(struct wal **out, struct disk *disk, const struct wal_opti
         .disk = disk, .dir = options->dir, .was_begun = options->was_begun, .error = error};
     struct wal_scan scan;
     struct wal *wal = NULL;
-    wal_scan_init(&scan, options->dir, options->group_count, options->store_id);
+    wal_scan_init(&scan, options->dir, options->store_id);
     enum wal_err err = recover_log(&found, &scan, options, note, &wal);
     if (err == WAL_OK) {
         *recovery = wal_replay_move_to_recovery(&scan.replay);

@@ -11,13 +11,9 @@
 
 #include "base/util/mem.h"
 
-void wal_replay_init(struct wal_replay *replay, uint32_t group_count, uint64_t store_id)
+void wal_replay_init(struct wal_replay *replay, uint64_t store_id)
 {
-    ASSERT(group_count > 0 && group_count <= WAL_GROUPS_MAX);
-    *replay = (struct wal_replay){.group_count = group_count, .store_id = store_id};
-    replay->groups = mem_zero(group_count * sizeof(*replay->groups));
-    for (uint32_t i = 0; i < group_count; i++)
-        replay->groups[i].in_order = true;
+    *replay = (struct wal_replay){.store_id = store_id};
 }
 
 static void free_group_state(struct wal_group_state *state)
@@ -30,12 +26,42 @@ static void free_group_state(struct wal_group_state *state)
 
 void wal_replay_fini(struct wal_replay *replay)
 {
-    for (uint32_t i = 0; i < replay->group_count && replay->groups != NULL; i++) {
+    for (uint32_t i = 0; i < replay->group_end; i++) {
         free_group_state(&replay->groups[i].state);
         wal_spans_free(&replay->groups[i].spans);
     }
     mem_free(replay->groups);
     *replay = (struct wal_replay){0};
+}
+
+/* ---- groups ---- */
+
+static bool has_group(const struct wal_replay *replay, uint32_t id)
+{
+    return id < replay->group_end && replay->groups[id].state.exists;
+}
+
+void wal_replay_add_group(struct wal_replay *replay, uint32_t id)
+{
+    ASSERT(id < WAL_GROUPS_MAX && !has_group(replay, id));
+    if (id >= replay->group_end)
+        replay->groups = mem_realloc(replay->groups, (id + 1) * sizeof(*replay->groups));
+    while (replay->group_end <= id)
+        replay->groups[replay->group_end++] = (struct wal_replay_group){0};
+    replay->groups[id].state.exists = true;
+    replay->groups[id].in_order = true;
+    replay->group_count++;
+}
+
+/* The entries are not checked for gaps, because a dropped group does not keep its segments. */
+static void drop_group(struct wal_replay *replay, struct wal_replay_group *group)
+{
+    free_group_state(&group->state);
+    wal_spans_free(&group->spans);
+    *group = (struct wal_replay_group){0};
+    replay->group_count--;
+    while (replay->group_end > 0 && !has_group(replay, replay->group_end - 1))
+        replay->group_end--;
 }
 
 /* ---- entries ---- */
@@ -158,14 +184,26 @@ static enum wal_err refuse_record(struct buf *error, const struct wal_record *re
     return WAL_DAMAGED;
 }
 
+static enum wal_err replay_add(struct wal_replay *replay, const struct wal_record *record,
+                               struct buf *error)
+{
+    if (record->group >= WAL_GROUPS_MAX)
+        return refuse_record(error, record, "the id of the group is too high");
+    if (has_group(replay, record->group))
+        return refuse_record(error, record, "the group is added, but exists already");
+    wal_replay_add_group(replay, record->group);
+    return WAL_OK;
+}
+
 /* Applies one record. The positions of a group never decrease; a record that violates this is
  * damaged, because wal.c does not write such records. */
 static enum wal_err replay_record(struct wal_replay *replay, uint64_t segment,
                                   const struct wal_record *record, struct buf *error)
 {
-    if (record->group >= replay->group_count)
+    bool needs_group = record->kind != WAL_RECORD_ADD && record->kind != WAL_RECORD_STORE;
+    if (needs_group && !has_group(replay, record->group))
         return refuse_record(error, record, "the group does not exist");
-    struct wal_replay_group *group = &replay->groups[record->group];
+    struct wal_replay_group *group = needs_group ? &replay->groups[record->group] : NULL;
     switch (record->kind) {
     case WAL_RECORD_ENTRY:
     case WAL_RECORD_COPY:
@@ -195,14 +233,21 @@ static enum wal_err replay_record(struct wal_replay *replay, uint64_t segment,
         return WAL_OK;
     case WAL_RECORD_STORE:
         return refuse_record(error, record, "the STORE record is not at the start of a segment");
+    case WAL_RECORD_ADD:
+        return replay_add(replay, record, error);
+    case WAL_RECORD_DROP:
+        drop_group(replay, group);
+        return WAL_OK;
     }
     UNREACHABLE();
 }
 
-/* Checks the first record of a segment, which contains the store id and the number of groups. A log
- * of another node or configuration is therefore refused before anything is changed. */
+/* ---- batches ---- */
+
+/* Checks the first record of a segment, which contains the store id. A log of another node is
+ * therefore refused before anything is changed. Sets *count to the number of listed groups. */
 static enum wal_err check_store_record(const struct wal_replay *replay, struct bytes *records,
-                                       struct buf *error)
+                                       uint32_t *count, struct buf *error)
 {
     struct wal_record record;
     if (wal_next_record(records, &record) != WAL_NEXT_RECORD || record.kind != WAL_RECORD_STORE) {
@@ -214,20 +259,63 @@ static enum wal_err check_store_record(const struct wal_replay *replay, struct b
                    record.index, replay->store_id);
         return WAL_FOREIGN;
     }
-    if (record.group > replay->group_count) {
-        buf_printf(error, "the log has %" PRIu32 " groups, but only %" PRIu32 " are configured",
-                   record.group, replay->group_count);
-        return WAL_FOREIGN;
-    }
+    *count = record.group;
     return WAL_OK;
 }
 
-/* Applies all records of a batch. The first batch of a segment begins with a STORE record, which no
- * other batch contains. */
+/* Applies the three records of the next group in an opening, whose id must be at least *id_min. */
+static enum wal_err replay_listed_group(struct wal_replay *replay, uint64_t segment,
+                                        struct bytes *records, uint32_t *id_min, struct buf *error)
+{
+    static const enum wal_record_kind kinds[] = {WAL_RECORD_HARD, WAL_RECORD_FLUSHED,
+                                                 WAL_RECORD_BASE};
+    struct wal_record triple[COUNT_OF(kinds)];
+    for (size_t i = 0; i < COUNT_OF(kinds); i++)
+        if (wal_next_record(records, &triple[i]) != WAL_NEXT_RECORD || triple[i].kind != kinds[i] ||
+            triple[i].group != triple[0].group) {
+            buf_append_string(error, "the opening lacks a record of one of its groups");
+            return WAL_DAMAGED;
+        }
+    if (triple[0].group < *id_min)
+        return refuse_record(error, &triple[0], "the ids in the opening do not ascend");
+    enum wal_err err = replay->has_opening ? WAL_OK : replay_add(replay, &triple[0], error);
+    for (size_t i = 0; err == WAL_OK && i < COUNT_OF(kinds); i++)
+        err = replay_record(replay, segment, &triple[i], error);
+    *id_min = triple[0].group + 1;
+    return err;
+}
+
+/* The oldest opening creates its groups, because the segments with their ADD records are deleted.
+ * Each later opening must list exactly the groups that the records before it have left. */
+static enum wal_err replay_opening(struct wal_replay *replay, uint64_t segment,
+                                   struct bytes records, struct buf *error)
+{
+    uint32_t count = 0, id_min = 0;
+    enum wal_err err = check_store_record(replay, &records, &count, error);
+    for (uint32_t i = 0; err == WAL_OK && i < count; i++)
+        err = replay_listed_group(replay, segment, &records, &id_min, error);
+    if (err != WAL_OK)
+        return err;
+    struct wal_record record;
+    if (wal_next_record(&records, &record) != WAL_NEXT_END) {
+        buf_append_string(error, "the opening continues after its last group");
+        return WAL_DAMAGED;
+    }
+    if (count != replay->group_count) {
+        buf_printf(error, "the opening lists only %" PRIu32 " of the %" PRIu32 " groups", count,
+                   replay->group_count);
+        return WAL_DAMAGED;
+    }
+    replay->has_opening = true;
+    return WAL_OK;
+}
+
 enum wal_err wal_replay_batch(struct wal_replay *replay, uint64_t segment, bool opens,
                               struct bytes records, struct buf *error)
 {
-    enum wal_err err = opens ? check_store_record(replay, &records, error) : WAL_OK;
+    if (opens)
+        return replay_opening(replay, segment, records, error);
+    enum wal_err err = WAL_OK;
     while (err == WAL_OK) {
         struct wal_record record;
         switch (wal_next_record(&records, &record)) {
@@ -299,9 +387,11 @@ static bool check_entries_are_consecutive(const struct wal_group_state *state, s
  * wrong order. */
 enum wal_err wal_replay_finish(struct wal_replay *replay, struct buf *error)
 {
-    for (uint32_t i = 0; i < replay->group_count; i++) {
+    for (uint32_t i = 0; i < replay->group_end; i++) {
         struct wal_replay_group *group = &replay->groups[i];
         struct wal_group_state *state = &group->state;
+        if (!state->exists)
+            continue;
         if (!group->in_order)
             qsort(state->entries, state->entry_count, sizeof(*state->entries), compare_by_index);
         if (!remove_duplicates(state, error) || !check_entries_are_consecutive(state, error)) {
@@ -317,20 +407,27 @@ enum wal_err wal_replay_finish(struct wal_replay *replay, struct buf *error)
 struct wal_recovery *wal_replay_move_to_recovery(struct wal_replay *replay)
 {
     struct wal_recovery *recovery = mem_zero(sizeof(*recovery));
-    recovery->group_count = replay->group_count;
-    recovery->groups = mem_zero(replay->group_count * sizeof(*recovery->groups));
-    for (uint32_t i = 0; i < replay->group_count; i++) {
+    recovery->group_end = replay->group_end;
+    if (replay->group_end > 0)
+        recovery->groups = mem_zero(replay->group_end * sizeof(*recovery->groups));
+    for (uint32_t i = 0; i < replay->group_end; i++) {
         recovery->groups[i] = replay->groups[i].state;
         replay->groups[i].state = (struct wal_group_state){0};
     }
     return recovery;
 }
 
+const struct wal_group_state *wal_recovery_group(const struct wal_recovery *recovery, uint32_t id)
+{
+    static const struct wal_group_state none = {0};
+    return id < recovery->group_end ? &recovery->groups[id] : &none;
+}
+
 void wal_recovery_free(struct wal_recovery *recovery)
 {
     if (recovery == NULL)
         return;
-    for (uint32_t i = 0; i < recovery->group_count; i++)
+    for (uint32_t i = 0; i < recovery->group_end; i++)
         free_group_state(&recovery->groups[i]);
     mem_free(recovery->groups);
     mem_free(recovery);

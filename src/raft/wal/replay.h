@@ -15,14 +15,20 @@ struct wal_replay_group {
 };
 
 struct wal_replay {
-    struct wal_replay_group *groups;
-    uint32_t group_count;
+    struct wal_replay_group *groups; /* by id; all zero where no group exists */
+    uint32_t group_end;              /* 1 + the highest id of a group that exists; 0: no group */
+    uint32_t group_count;            /* the groups that exist */
+    bool has_opening;                /* an opening was replayed, which has created the groups */
     uint64_t store_id;
 };
 
-void wal_replay_init(struct wal_replay *replay, uint32_t group_count, uint64_t store_id);
+/* The replay begins without groups. */
+void wal_replay_init(struct wal_replay *replay, uint64_t store_id);
 /* Frees everything that wal_replay_move_to_recovery has not moved. */
 void wal_replay_fini(struct wal_replay *replay);
+
+/* Creates an empty group. REQUIRES: the id is below WAL_GROUPS_MAX, and has no group. */
+void wal_replay_add_group(struct wal_replay *replay, uint32_t id);
 
 /* Replays all records of one batch. `opens` is true if the batch is the first one of its segment.
  * On an error the replay is unusable, and `error` contains the reason without file and offset. */

@@ -8,10 +8,10 @@
 
 #include "base/util/version.h"
 
-void wal_scan_init(struct wal_scan *scan, const char *dir, uint32_t group_count, uint64_t store_id)
+void wal_scan_init(struct wal_scan *scan, const char *dir, uint64_t store_id)
 {
     *scan = (struct wal_scan){.dir = dir};
-    wal_replay_init(&scan->replay, group_count, store_id);
+    wal_replay_init(&scan->replay, store_id);
 }
 
 void wal_scan_fini(struct wal_scan *scan)

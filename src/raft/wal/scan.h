@@ -22,7 +22,7 @@ struct wal_scan {
     uint64_t empty; /* the first segment after `segment` that has no valid batch; 0: none */
 };
 
-void wal_scan_init(struct wal_scan *scan, const char *dir, uint32_t group_count, uint64_t store_id);
+void wal_scan_init(struct wal_scan *scan, const char *dir, uint64_t store_id);
 void wal_scan_fini(struct wal_scan *scan);
 
 /* Scans the next segment; `segment` is its whole content. On an error the scan is unusable, and

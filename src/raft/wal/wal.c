@@ -20,14 +20,7 @@ void wal_free(struct wal *wal)
 {
     if (wal == NULL)
         return;
-    for (uint32_t i = 0; i < wal->group_count; i++) {
-        struct wal_group *group = &wal->groups[i];
-        buf_free(&group->collected.members);
-        buf_free(&group->submitted.members);
-        wal_terms_free(&group->terms);
-        wal_spans_free(&group->spans);
-    }
-    mem_free(wal->groups);
+    wal_groups_fini(&wal->groups);
     wal_batch_fini(&wal->batches[0]);
     wal_batch_fini(&wal->batches[1]);
     wal_batch_fini(&wal->task.opening);
@@ -66,10 +59,11 @@ struct journal *wal_journal(const struct wal *wal)
 
 /* ---- collecting ---- */
 
-static struct wal_group *group_of(const struct wal *wal, uint32_t group)
+static struct wal_group *group_of(const struct wal *wal, uint32_t id)
 {
-    ASSERT(group < wal->group_count);
-    return &wal->groups[group];
+    struct wal_group *group = wal_groups_find(&wal->groups, id);
+    ASSERT(group != NULL && group->collected.exists);
+    return group;
 }
 
 /* Returns the collected state of a group, which the caller then changes. Lists the group as
@@ -83,6 +77,53 @@ static struct wal_opening_state *get_state_to_change(struct wal *wal, uint32_t n
         buf_append(&wal->changed, bytes_of(&number, sizeof(number)));
     }
     return &group->collected;
+}
+
+/* The table still has an item for the id if its DROP record is not written yet. */
+void wal_add_group(struct wal *wal, uint32_t id)
+{
+    ASSERT(wal->journal == NULL); /* The journal has a fixed number of groups. */
+    ASSERT(!wal_has_group(wal, id));
+    struct wal_group *group = wal_groups_find(&wal->groups, id);
+    if (group == NULL)
+        group = wal_groups_insert(&wal->groups, id);
+    group->collected.exists = true;
+    (void)get_state_to_change(wal, id);
+    wal->group_count++;
+    struct wal_record record = {.kind = WAL_RECORD_ADD, .group = id};
+    wal_batch_add_record(wal->collecting, &record);
+}
+
+static void clear_opening_state(struct wal_opening_state *facts)
+{
+    buf_free(&facts->members);
+    *facts = (struct wal_opening_state){0};
+}
+
+/* `submitted` and `spans` are kept for now. If a crash loses the batch, the group exists again, and
+ * needs its records in the newest opening and its entries in the old segments. */
+void wal_drop_group(struct wal *wal, uint32_t id)
+{
+    ASSERT(wal->journal == NULL); /* The journal has a fixed number of groups. */
+    struct wal_group *group = group_of(wal, id);
+    clear_opening_state(get_state_to_change(wal, id));
+    wal_terms_clear(&group->terms);
+    group->last = 0;
+    group->drop_batch = wal->batch_number;
+    wal->group_count--;
+    struct wal_record record = {.kind = WAL_RECORD_DROP, .group = id};
+    wal_batch_add_record(wal->collecting, &record);
+}
+
+bool wal_has_group(const struct wal *wal, uint32_t id)
+{
+    const struct wal_group *group = wal_groups_find(&wal->groups, id);
+    return group != NULL && group->collected.exists;
+}
+
+uint32_t wal_group_count(const struct wal *wal)
+{
+    return wal->group_count;
 }
 
 /* Adds an entry to the collecting batch. The kind of the record states whether it is a copy or
@@ -237,11 +278,16 @@ void wal_fill_opening_batch(const struct wal *wal, struct wal_batch *opening)
 {
     ASSERT(wal->in_flight == NULL); /* `submitted` includes the changes of a batch in flight */
     wal_batch_clear(opening);
-    struct wal_record store = {
-        .kind = WAL_RECORD_STORE, .group = wal->group_count, .index = wal->store_id};
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < wal->groups.count; i++)
+        count += wal->groups.items[i].submitted.exists;
+    struct wal_record store = {.kind = WAL_RECORD_STORE, .group = count, .index = wal->store_id};
     wal_batch_add_record(opening, &store);
-    for (uint32_t i = 0; i < wal->group_count; i++)
-        append_opening_state(opening, i, &wal->groups[i].submitted);
+    for (uint32_t id = 0; id < WAL_GROUPS_MAX; id++) {
+        const struct wal_group *group = wal_groups_find(&wal->groups, id);
+        if (group != NULL && group->submitted.exists)
+            append_opening_state(opening, id, &group->submitted);
+    }
     wal_batch_close(opening);
 }
 
@@ -329,12 +375,23 @@ static void copy_opening_state(struct wal_opening_state *to, const struct wal_op
     set_members(to, buf_bytes(&from->members));
 }
 
-static uint32_t group_number_at(const struct buf *numbers, size_t at)
+/* Returns the group with the id at this place of the list. The group may be dropped. */
+static struct wal_group *listed_group_at(const struct wal *wal, const struct buf *ids, size_t at)
 {
-    ASSERT(at < numbers->size / sizeof(uint32_t));
-    uint32_t number;
-    memcpy(&number, numbers->data + at * sizeof(number), sizeof(number));
-    return number;
+    ASSERT(at < ids->size / sizeof(uint32_t));
+    uint32_t id;
+    memcpy(&id, ids->data + at * sizeof(id), sizeof(id));
+    struct wal_group *group = wal_groups_find(&wal->groups, id);
+    ASSERT(group != NULL);
+    return group;
+}
+
+static void submit_group_state(struct wal *wal, struct wal_group *group)
+{
+    if (group->drop_batch == wal->batch_number)
+        clear_opening_state(&group->submitted); /* Only a drop lets a term or an index decrease. */
+    copy_opening_state(&group->submitted, &group->collected);
+    group->changed = false;
 }
 
 /* Makes the collecting batch the batch in flight. A batch that does not fit into the current
@@ -355,11 +412,8 @@ static void close_batch(struct wal *wal)
     if (!fits)
         wal_fill_opening_batch(wal, &task->opening);
     struct buf numbers = wal->changed;
-    for (size_t i = 0; i < numbers.size / sizeof(uint32_t); i++) {
-        struct wal_group *group = &wal->groups[group_number_at(&numbers, i)];
-        copy_opening_state(&group->submitted, &group->collected);
-        group->changed = false;
-    }
+    for (size_t i = 0; i < numbers.size / sizeof(uint32_t); i++)
+        submit_group_state(wal, listed_group_at(wal, &numbers, i));
     wal->changed = wal->written_groups;
     buf_clear(&wal->changed);
     wal->written_groups = numbers;
@@ -425,15 +479,18 @@ bool wal_submit(struct wal *wal, struct worker *worker)
 
 /* ---- the result of a job ---- */
 
-/* Updates which segments contain live entries of which group. */
+/* Updates which segments contain live entries of which group. Frees the groups that the batch has
+ * dropped, unless the collecting batch adds them again. */
 static void update_live_entries(struct wal *wal, const struct wal_batch *batch)
 {
     ASSERT(!wal->busy && batch->closed);
     uint64_t segment = wal->writer.segment;
     for (size_t i = 0; i < wal_batch_effect_count(batch); i++) {
         const struct wal_effect *effect = wal_batch_effect(batch, i);
-        struct wal_spans *spans = &wal->groups[effect->group].spans;
-        if (effect->kind == WAL_RECORD_RESET)
+        struct wal_group *group = wal_groups_find(&wal->groups, effect->group);
+        ASSERT(group != NULL);
+        struct wal_spans *spans = &group->spans;
+        if (effect->kind == WAL_RECORD_RESET || effect->kind == WAL_RECORD_DROP)
             wal_spans_clear(spans);
         else if (effect->kind == WAL_RECORD_COPY)
             wal_spans_add_copies(spans, segment, effect->first, effect->last);
@@ -441,8 +498,10 @@ static void update_live_entries(struct wal *wal, const struct wal_batch *batch)
             wal_spans_add(spans, segment, effect->first, effect->last);
     }
     for (size_t i = 0; i < wal->written_groups.size / sizeof(uint32_t); i++) {
-        struct wal_group *group = &wal->groups[group_number_at(&wal->written_groups, i)];
+        struct wal_group *group = listed_group_at(wal, &wal->written_groups, i);
         wal_spans_compact(&group->spans, group->submitted.base.index);
+        if (!group->submitted.exists && !group->changed)
+            wal_groups_remove(&wal->groups, group->id);
     }
 }
 
@@ -451,8 +510,8 @@ static void update_live_entries(struct wal *wal, const struct wal_batch *batch)
 static void update_oldest_needed_segment(struct wal *wal)
 {
     uint64_t needed = UINT64_MAX;
-    for (uint32_t i = 0; i < wal->group_count; i++) {
-        uint64_t oldest = wal_spans_oldest_segment(&wal->groups[i].spans);
+    for (uint32_t i = 0; i < wal->groups.count; i++) {
+        uint64_t oldest = wal_spans_oldest_segment(&wal->groups.items[i].spans);
         needed = oldest < needed ? oldest : needed;
     }
     if (needed != wal->needed)
@@ -648,11 +707,6 @@ enum wal_sync wal_sync_mode(const struct wal *wal)
     return wal->sync;
 }
 
-uint32_t wal_group_count(const struct wal *wal)
-{
-    return wal->group_count;
-}
-
 void wal_request_sync(struct wal *wal)
 {
     wal->sync_wanted = true;
@@ -731,10 +785,18 @@ uint64_t wal_room_bytes(const struct wal *wal)
     return wal->room;
 }
 
+/* Returns the spans that the callers of the log may see. Until a DROP record is written, the spans
+ * describe the entries of the dropped group, even if its id was added again. */
+static const struct wal_spans *visible_spans(const struct wal *wal, const struct wal_group *group)
+{
+    static const struct wal_spans none = {0};
+    return group->drop_batch > wal->written ? &none : &group->spans;
+}
+
 uint64_t wal_pinned_bytes(const struct wal *wal, uint32_t group)
 {
     ASSERT(wal_segment_count(wal) > 0);
-    uint64_t oldest = wal_spans_oldest_segment(&group_of(wal, group)->spans);
+    uint64_t oldest = wal_spans_oldest_segment(visible_spans(wal, group_of(wal, group)));
     uint64_t bytes = 0;
     for (size_t i = 0; i < wal_segment_count(wal); i++)
         if (wal_segment_at(wal, i)->number >= oldest)
@@ -750,24 +812,23 @@ bool wal_find_pinning_group(const struct wal *wal, uint32_t *group, uint64_t *fi
     size_t current = wal_segment_count(wal) - 1;
     if (wal->needed >= wal_segment_at(wal, current)->number)
         return false;
-    for (uint32_t i = 0; i < wal->group_count; i++) {
-        const struct wal_spans *spans = &wal->groups[i].spans;
+    for (uint32_t i = 0; i < wal->groups.count; i++) {
+        const struct wal_spans *spans = visible_spans(wal, &wal->groups.items[i]);
         if (wal_spans_oldest_segment(spans) != wal->needed)
             continue;
-        *group = i;
+        *group = wal->groups.items[i].id;
         *first = spans->items[0].first;
         *last = spans->items[0].last;
         return true;
     }
-    /* The loop always finds a group, because wal->needed is the oldest segment of one of them. */
-    UNREACHABLE();
+    return false; /* Only dropped groups need the segment, until their DROP records are written. */
 }
 
 /* Returns the last index of this group in the segments before oldest_tail_segment. Entries up to
  * this index would prevent the deletion of these segments. */
 uint64_t wal_log_start_for_newest_segments(const struct wal *wal, uint32_t group)
 {
-    const struct wal_spans *spans = &group_of(wal, group)->spans;
+    const struct wal_spans *spans = visible_spans(wal, group_of(wal, group));
     uint64_t base = 0;
     for (size_t i = 0; i < spans->count && spans->items[i].segment < wal->oldest_tail_segment; i++)
         base = spans->items[i].last > base ? spans->items[i].last : base;

@@ -22,7 +22,7 @@
 #include "base/util/histogram.h"
 
 enum {
-    WAL_GROUPS_MAX = 4096,
+    WAL_GROUPS_MAX = 1024,            /* the ids of groups are below this number */
     WAL_MEMBERS_SIZE_MAX = 64 * 1024, /* maximum bytes of the encoded members of one group */
 };
 
@@ -40,7 +40,7 @@ enum wal_sync {
 enum wal_err {
     WAL_OK = 0,
     WAL_DAMAGED,      /* synced bytes were changed or are missing */
-    WAL_FOREIGN,      /* the log belongs to another store, or has more groups than configured */
+    WAL_FOREIGN,      /* the log belongs to another store */
     WAL_OTHER_FORMAT, /* an older or a newer release has written the log */
     /* The log is missing or empty although it was created before. The votes and acknowledged
      * entries are lost. */
@@ -52,8 +52,10 @@ struct journal;
 struct wal;
 
 struct wal_options {
-    const char *dir;      /* copied; created if missing, in an existing parent directory */
-    uint32_t group_count; /* 1 .. WAL_GROUPS_MAX; may increase with a restart, but not decrease */
+    const char *dir; /* copied; created if missing, in an existing parent directory */
+    /* 1 .. WAL_GROUPS_MAX. A new log has the groups 0 .. group_count - 1. An existing log has the
+     * groups that it lists, so the caller must check whether these are the expected ones. */
+    uint32_t group_count;
     /* 0: the default; else at least WAL_SEGMENT_SIZE_MIN, rounded up to a multiple of 4096. */
     uint64_t segment_size;
     enum wal_sync sync;
@@ -76,6 +78,7 @@ struct wal_position {
 
 /* The state of one group as found on disk. Owned by the recovery. */
 struct wal_group_state {
+    bool exists; /* false: the log has no group with this id, and the other fields are empty */
     struct wal_hard_state hard;
     struct wal_position base; /* the log start: entries up to here are compacted */
     /* The snapshot index: rows up to here are durable; base.index <= flushed.index. */
@@ -87,8 +90,8 @@ struct wal_group_state {
 };
 
 struct wal_recovery {
-    struct wal_group_state *groups; /* array with group_count elements */
-    uint32_t group_count;
+    struct wal_group_state *groups; /* by id; array with group_end elements */
+    uint32_t group_end; /* 1 + the highest id of a group that exists; 0: there is no group */
     uint64_t cut_bytes; /* size of the torn tail that was cut off; 0: there was none */
     bool fresh;         /* no log existed, so this node has not voted or acknowledged anything */
 };
@@ -106,6 +109,9 @@ MUST_USE enum wal_err wal_open(struct wal **out, struct disk *disk,
                                struct buf *note, struct buf *error);
 void wal_recovery_free(struct wal_recovery *recovery); /* releases the entries; NULL is legal */
 
+/* Returns groups[id], or an empty state without `exists` if the id is not below group_end. */
+const struct wal_group_state *wal_recovery_group(const struct wal_recovery *recovery, uint32_t id);
+
 /* Makes the log volatile: it writes no batch any more, and only the journal is durable (journal.h).
  * The log and `recovery` continue from the journal, which is borrowed until wal_free. Blocks.
  * REQUIRES: wal_open has just returned a fresh log. */
@@ -122,6 +128,26 @@ void wal_shorten(struct wal *wal);
  * lost, submit it first and wait until it is written. REQUIRES: the worker runs no job of this log,
  * so free the worker first. NULL is legal. */
 void wal_free(struct wal *wal);
+
+/* ---- groups ----
+ *
+ * Each other function of the log that takes a group REQUIRES that wal_has_group is true for it. */
+
+/* Adds a group with the state of a new log: term 0, and no entries. The record is in the collecting
+ * batch, which is synced in every sync mode. Other records of the group may follow at once. After a
+ * crash, the group either does not exist, or has a prefix of its records. REQUIRES: the id is below
+ * WAL_GROUPS_MAX, the log has no such group, and it is not volatile. */
+void wal_add_group(struct wal *wal, uint32_t id);
+
+/* Deletes a group with its entries, vote and positions. The record is in the collecting batch,
+ * which is synced in every sync mode. Until then a crash can restore the group, and afterwards the
+ * group keeps no segment. The id may be added again at once, and inherits nothing. The last group
+ * may be dropped, too. REQUIRES: the log has the group, and is not volatile. */
+void wal_drop_group(struct wal *wal, uint32_t id);
+
+/* These two functions include the changes of the collecting batch. Any id is legal. */
+bool wal_has_group(const struct wal *wal, uint32_t id);
+uint32_t wal_group_count(const struct wal *wal);
 
 /* ---- adding to the collecting batch ---- */
 
@@ -209,7 +235,6 @@ uint64_t wal_promised_batch(const struct wal *wal);
  * syncs everything written before. */
 void wal_set_sync_mode(struct wal *wal, enum wal_sync sync);
 enum wal_sync wal_sync_mode(const struct wal *wal);
-uint32_t wal_group_count(const struct wal *wal);
 
 /* Requests a sync: the next wal_submit syncs in every mode, even if the collecting batch is
  * empty. */
@@ -258,7 +283,7 @@ uint64_t wal_pinned_bytes(const struct wal *wal, uint32_t group);
  * *last to the indexes of these entries. If the caller appends them again in this order, they are
  * copied to the current segment, and the old one can be deleted. The result changes when the batch
  * with the copies is written, so call this function once per batch. Returns false if no group
- * prevents a deletion. O(groups). */
+ * prevents a deletion. Never finds the entries of a dropped group. O(groups). */
 MUST_USE bool wal_find_pinning_group(const struct wal *wal, uint32_t *group, uint64_t *first,
                                      uint64_t *last);
 

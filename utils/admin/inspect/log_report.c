@@ -1,5 +1,5 @@
 /* Reads the write-ahead log: verifies the checksum of each batch, counts the records, and
- * determines the state of each shard that results from them. */
+ * determines the state of each group that results from them. */
 #include "base/os/path.h"
 #include "base/util/mem.h"
 #include "report.h"
@@ -7,9 +7,13 @@
 
 static void count_record(struct log_report *log, const struct wal_record *record)
 {
-    if (record->group >= log->group_count || (size_t)record->kind >= RECORD_KINDS)
+    if (record->group >= WAL_GROUPS_MAX)
         return;
     struct group_report *group = &log->groups[record->group];
+    if (record->kind == WAL_RECORD_DROP)
+        *group = (struct group_report){0};
+    if ((size_t)record->kind >= RECORD_KINDS)
+        return;
     group->records[record->kind]++;
     bool is_entry = record->kind == WAL_RECORD_ENTRY || record->kind == WAL_RECORD_COPY;
     if (is_entry && !entry_is_valid(record->entry_kind, record->payload))
@@ -67,9 +71,10 @@ static void read_segment(struct report *report, struct segment_report *segment,
 
 static void copy_group_states(struct log_report *log, const struct wal_replay *replay)
 {
-    for (uint32_t i = 0; i < log->group_count; i++) {
+    for (uint32_t i = 0; i < replay->group_end; i++) {
         const struct wal_group_state *state = &replay->groups[i].state;
         struct group_report *group = &log->groups[i];
+        group->exists = state->exists;
         group->hard = state->hard;
         group->base = state->base;
         group->flushed = state->flushed;
@@ -101,15 +106,14 @@ static void list_segments(struct report *report, const char *dir)
 }
 
 /* Scans all segments and fills the report about the log. Requires a valid quoin.id, because the
- * scan needs the number of shards and the store id. */
+ * scan needs the store id. */
 static void scan_segments(struct report *report, const char *dir)
 {
     struct log_report *log = &report->log;
     struct wal_scan scan;
     bool may_scan = true;
-    log->group_count = report->shard_count;
-    log->groups = mem_zero((size_t)log->group_count * sizeof(*log->groups));
-    wal_scan_init(&scan, dir, log->group_count, report->identity.store_id);
+    log->groups = mem_zero(WAL_GROUPS_MAX * sizeof(*log->groups));
+    wal_scan_init(&scan, dir, report->identity.store_id);
     for (size_t i = 0; i < log->segment_count; i++)
         read_segment(report, &log->segments[i], &scan, &may_scan);
     if (may_scan && wal_scan_finish(&scan, &log->error) == WAL_OK) {

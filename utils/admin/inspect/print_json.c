@@ -60,9 +60,25 @@ static void put_group(struct json *json, const struct group_report *group)
     json_number(json, "entry_bytes", group->entry_bytes);
     json_number(json, "bad_entries", group->bad_entries);
     json_begin(json, "records", '{');
-    for (size_t kind = WAL_RECORD_ENTRY; kind < WAL_RECORD_STORE; kind++)
+    for (size_t kind = WAL_RECORD_ENTRY; kind < RECORD_KINDS; kind++)
         json_number(json, record_kind_name(kind), group->records[kind]);
     json_end(json, '}');
+}
+
+/* Writes the groups of the log that are not shards of quoin.id. */
+static void put_other_groups(struct json *json, const struct report *report)
+{
+    json_begin(json, "other_groups", '[');
+    for (uint32_t id = report->shard_count; report->log.groups != NULL && id < WAL_GROUPS_MAX;
+         id++) {
+        if (!report->log.groups[id].exists)
+            continue;
+        json_begin(json, NULL, '{');
+        json_number(json, "group", id);
+        put_group(json, &report->log.groups[id]);
+        json_end(json, '}');
+    }
+    json_end(json, ']');
 }
 
 static void put_generation(struct json *json, const struct generation_report *generation)
@@ -119,6 +135,7 @@ void print_json(const struct report *report, FILE *to)
     for (uint32_t shard = 0; shard < report->shard_count; shard++)
         put_shard(&json, report, shard);
     json_end(&json, ']');
+    put_other_groups(&json, report);
     json_boolean(&json, "starts", report->restart.starts);
     json_text(&json, "refusal", buf_bytes(&report->restart.error));
     json_boolean(&json, "is_consistent", report_append_verdict(report, &verdict));

@@ -5,8 +5,8 @@
 
 const char *record_kind_name(size_t kind)
 {
-    static const char *const names[RECORD_KINDS] = {"",     "entry", "copy",  "hard",
-                                                    "mark", "base",  "reset", "store"};
+    static const char *const names[RECORD_KINDS] = {"",     "entry", "copy", "hard",
+                                                    "mark", "base",  "reset"};
     return kind < RECORD_KINDS ? names[kind] : "";
 }
 
@@ -60,11 +60,23 @@ static void print_group(const struct group_report *group, FILE *to)
     (void)fprintf(to, ", %zu entries above the base, %" PRIu64 " bytes\n", group->entry_count,
                   group->entry_bytes);
     (void)fprintf(to, "  records:");
-    for (size_t kind = WAL_RECORD_ENTRY; kind < WAL_RECORD_STORE; kind++)
+    for (size_t kind = WAL_RECORD_ENTRY; kind < RECORD_KINDS; kind++)
         (void)fprintf(to, " %s %" PRIu64, record_kind_name(kind), group->records[kind]);
     (void)fprintf(to, "\n");
     if (group->bad_entries > 0)
         (void)fprintf(to, "  damage: %" PRIu64 " invalid entries\n", group->bad_entries);
+}
+
+/* Prints the groups of the log that are not shards of quoin.id. */
+static void print_other_groups(const struct report *report, FILE *to)
+{
+    for (uint32_t id = report->shard_count; report->log.groups != NULL && id < WAL_GROUPS_MAX;
+         id++) {
+        if (!report->log.groups[id].exists)
+            continue;
+        (void)fprintf(to, "group %u (only in the log)\n", id);
+        print_group(&report->log.groups[id], to);
+    }
 }
 
 static void print_generation(const struct generation_report *generation, FILE *to)
@@ -102,6 +114,7 @@ void print_text(const struct report *report, FILE *to)
         (void)fprintf(to, "  start: %s, %" PRIu64 " entries to replay\n",
                       shard_start_text(status->start), status->start_replayed);
     }
+    print_other_groups(report, to);
     struct buf verdict = {0};
     (void)report_append_verdict(report, &verdict);
     print_line(to, "", &verdict);

@@ -10,7 +10,10 @@
 #include "raft/membership/identity.h"
 #include "raft/wal/format.h"
 
-enum { RECORD_KINDS = 8, ROW_KINDS = 11 }; /* the last row kind means "unknown" */
+enum {
+    RECORD_KINDS = WAL_RECORD_STORE, /* the kinds of records below this one are counted */
+    ROW_KINDS = 11,                  /* the last row kind means "unknown" */
+};
 
 struct segment_report {
     uint64_t number;
@@ -20,8 +23,9 @@ struct segment_report {
     uint64_t end;         /* offset of the end of the last valid batch */
 };
 
-/* The state of one shard according to the log. */
+/* The state of one group according to the log. */
 struct group_report {
+    bool exists;                    /* false also if the log is damaged */
     uint64_t records[RECORD_KINDS]; /* number of records by kind (enum wal_record_kind) */
     uint64_t bad_entries;           /* entries whose payload is invalid (base/codec/entry.h) */
     struct wal_hard_state hard;
@@ -36,10 +40,9 @@ struct log_report {
     struct segment_report *segments;
     size_t segment_count;
     size_t spare_count;
-    struct group_report *groups;
-    uint32_t group_count;
-    uint64_t torn_bytes; /* approximate size of the torn data after the last valid batch */
-    struct buf error;    /* describes damage with file and offset; empty if there is none */
+    struct group_report *groups; /* by id, WAL_GROUPS_MAX; NULL if quoin.id cannot be read */
+    uint64_t torn_bytes;         /* approximate size of the torn data after the last valid batch */
+    struct buf error;            /* describes damage with file and offset; empty if there is none */
 };
 
 struct generation_report {

@@ -1,10 +1,11 @@
 /* Compares the write-ahead log with a model while random records are written and random crashes
  * occur.
  *
- * The model stores the state of all groups after each batch. Batches are atomic and ordered. After
- * a crash, the log must therefore equal the state after one of the batches. With appendfsync
- * always, this is not earlier than the last batch that was reported as durable. In the other modes,
- * it is not earlier than the last synced batch. It is never later than the last submitted batch. */
+ * The model stores the state of all groups after each batch. Groups are added, dropped and added
+ * again. Batches are atomic and ordered. After a crash, the log must therefore equal the state
+ * after one of the batches. With appendfsync always, this is not earlier than the last batch that
+ * was reported as durable. In the other modes, it is not earlier than the last synced batch. It is
+ * never later than the last submitted batch. */
 #include "wal_box.h"
 
 #include <stdio.h>
@@ -14,8 +15,9 @@
 #include "base/util/hash.h"
 
 enum {
-    GROUPS = 3,
-    LOG_MAX = 400, /* entries of a group above its log start */
+    GROUPS = 5,       /* the number of ids */
+    FIRST_GROUPS = 3, /* the groups of a new log */
+    LOG_MAX = 400,    /* entries of a group above its log start */
     STATES_MAX = 4000,
 };
 
@@ -25,6 +27,7 @@ struct model_entry {
 };
 
 struct model_group {
+    bool exists; /* false: all other fields are zero */
     struct wal_hard_state hard;
     struct wal_position base;
     struct wal_position flushed;
@@ -48,6 +51,7 @@ struct world {
     uint64_t now_us;        /* the time that the log sees */
     uint64_t seed_of_entry; /* makes each payload different */
     uint64_t opens, crashes, checks, truncations, copies, resets, fulls, cuts, stops;
+    uint64_t adds, drops, retirements;
 };
 
 static uint64_t draw(struct world *world, uint64_t min, uint64_t max)
@@ -133,7 +137,7 @@ static void do_truncate(struct world *world, uint32_t number)
 static void do_copy(struct world *world, uint32_t number, uint64_t first, uint64_t last)
 {
     struct model_group *group = &world->now.groups[number];
-    const struct wal_group_state *found = box_group(&world->box, number);
+    const struct wal_group_state *found = wal_recovery_group(world->box.recovery, number);
     for (size_t i = 0; i < found->entry_count; i++) {
         struct entry *entry = found->entries[i];
         if (entry->index < first || entry->index > last || entry->index <= group->base.index ||
@@ -162,8 +166,10 @@ static void do_rewrite_oldest(struct world *world)
     uint32_t number = 0;
     uint64_t first = 0;
     uint64_t last = 0;
-    if (wal_find_pinning_group(world->box.wal, &number, &first, &last))
-        do_copy(world, number, first, chance(world, 50) ? last : (first + last) / 2);
+    if (!wal_find_pinning_group(world->box.wal, &number, &first, &last))
+        return;
+    assert_true(world->now.groups[number].exists);
+    do_copy(world, number, first, chance(world, 50) ? last : (first + last) / 2);
 }
 
 static void do_hard_state(struct world *world, uint32_t number)
@@ -216,11 +222,38 @@ static void do_reset(struct world *world, uint32_t number)
     world->resets++;
 }
 
+static void do_add(struct world *world, uint32_t number)
+{
+    struct wal *wal = world->box.wal;
+    world->now.groups[number].exists = true;
+    wal_add_group(wal, number);
+    assert_true(wal_last_index(wal, number) == 0 && wal_pinned_bytes(wal, number) == 0);
+    world->adds++;
+}
+
+/* Sometimes the id is added again in the same batch. */
+static void do_drop(struct world *world, uint32_t number)
+{
+    world->now.groups[number] = (struct model_group){0};
+    wal_drop_group(world->box.wal, number);
+    world->drops++;
+    if (chance(world, 30))
+        do_add(world, number);
+}
+
 static void do_something(struct world *world)
 {
     uint32_t number = (uint32_t)prng_below(&world->prng, GROUPS);
     uint64_t what = prng_below(&world->prng, 100);
-    if (what < 50)
+    bool exists = world->now.groups[number].exists;
+    assert_int_equal(wal_has_group(world->box.wal, number), exists);
+    if (!exists && chance(world, 80))
+        return;
+    if (!exists)
+        do_add(world, number);
+    else if (what < 3)
+        do_drop(world, number);
+    else if (what < 50)
         do_append(world, number);
     else if (what < 60)
         do_truncate(world, number);
@@ -297,8 +330,8 @@ static bool position_equal(struct wal_position a, struct wal_position b)
 static bool group_equal(const struct wal_group_state *found, const struct model_group *model)
 {
     struct bytes members = bytes_of(&model->members, model->members == 0 ? 0 : sizeof(uint64_t));
-    if (found->hard.term != model->hard.term || found->hard.vote != model->hard.vote ||
-        !position_equal(found->base, model->base) ||
+    if (found->exists != model->exists || found->hard.term != model->hard.term ||
+        found->hard.vote != model->hard.vote || !position_equal(found->base, model->base) ||
         !position_equal(found->flushed, model->flushed) ||
         !bytes_equal(buf_bytes(&found->members), members) ||
         found->entry_count != model->last - model->base.index)
@@ -314,9 +347,9 @@ static bool group_equal(const struct wal_group_state *found, const struct model_
 static bool all_equal(const struct wal_recovery *found, const struct model *model)
 {
     for (uint32_t i = 0; i < GROUPS; i++)
-        if (!group_equal(&found->groups[i], &model->groups[i]))
+        if (!group_equal(wal_recovery_group(found, i), &model->groups[i]))
             return false;
-    return true;
+    return found->group_end <= GROUPS;
 }
 
 static uint64_t find_state(const struct world *world, uint64_t min, uint64_t max)
@@ -363,6 +396,8 @@ static void crash_and_check(struct world *world, bool power)
     uint64_t promised = wal_promised_batch(box->wal);
     if (!power) /* Only the process ends. The kernel continues, so no written bytes are lost. */
         kept = promised > kept ? promised : kept;
+    struct wal_counters counters = wal_counters(box->wal);
+    world->retirements += counters.segments_reused + counters.segments_removed;
     /* All further operations fail, including those of waiting jobs. */
     sim_disk_cut_power_after(box->disk, 0);
     box_drop(box);
@@ -387,6 +422,8 @@ static void stop_in_order(struct world *world)
     struct box *box = &world->box;
     const char *text = NULL;
     for (uint32_t i = 0; i < GROUPS; i++) {
+        if (!world->now.groups[i].exists)
+            continue;
         move_flushed_index(world, i, world->now.groups[i].last);
         move_base(world, i, world->now.groups[i].last);
     }
@@ -425,9 +462,11 @@ static void live(struct world *world)
 static void run_seed(uint64_t seed, struct world *world)
 {
     world->prng = prng_init(seed);
-    box_init(&world->box, GROUPS, draw_segment_size(world));
+    box_init(&world->box, FIRST_GROUPS, draw_segment_size(world));
     world->box.options.sync = (enum wal_sync)draw(world, 0, 2);
     memset(&world->now, 0, sizeof(world->now));
+    for (uint32_t i = 0; i < FIRST_GROUPS; i++)
+        world->now.groups[i].exists = true;
     world->states[0] = world->now;
     world->submitted = 0;
     box_open(&world->box);
@@ -464,9 +503,13 @@ static void random_logs_survive_random_crashes(void **state)
                   (unsigned long long)world->truncations, (unsigned long long)world->copies,
                   (unsigned long long)world->resets, (unsigned long long)world->fulls,
                   (unsigned long long)world->stops);
+    print_message("%llu groups added, %llu dropped, %llu segments deleted or reused\n",
+                  (unsigned long long)world->adds, (unsigned long long)world->drops,
+                  (unsigned long long)world->retirements);
     if (runs >= 100)
         assert_true(world->cuts > 10 && world->copies > 100 && world->resets > 10 &&
-                    world->fulls > 10 && world->stops > 10);
+                    world->fulls > 10 && world->stops > 10 && world->adds > 100 &&
+                    world->drops > 100 && world->retirements > 100);
     mem_free(world->states);
     mem_free(world);
 }

@@ -180,12 +180,12 @@ static void another_format_is_distinguished_from_damage(void **state)
 {
     struct box *box = *state;
     box_append_each(box, 0, 1, 2, 60);
-    assert_true(sim_disk_flip_bits(box->disk, FIRST, 4, WAL_FORMAT ^ 3));
+    assert_true(sim_disk_flip_bits(box->disk, FIRST, 4, WAL_FORMAT ^ 4));
     assert_int_equal(box_try_open(box), WAL_OTHER_FORMAT);
-    assert_non_null(strstr(box_error(box), FIRST ": offset 0: format 3 is newer than format 2"));
-    assert_true(sim_disk_flip_bits(box->disk, FIRST, 4, 3 ^ 1));
+    assert_non_null(strstr(box_error(box), FIRST ": offset 0: format 4 is newer than format 3"));
+    assert_true(sim_disk_flip_bits(box->disk, FIRST, 4, 4 ^ 2));
     assert_int_equal(box_try_open(box), WAL_OTHER_FORMAT);
-    assert_non_null(strstr(box_error(box), FIRST ": offset 0: format 1 is older than format 2"));
+    assert_non_null(strstr(box_error(box), FIRST ": offset 0: format 2 is older than format 3"));
 }
 
 static void other_files_in_the_directory_are_left_alone(void **state)
@@ -231,7 +231,7 @@ static void a_batch_without_the_secret_of_the_log_is_ignored(void **state)
         box_append_each(box, 0, 1, 3, 60);
         struct layout layout = layout_of(box);
         uint64_t end = layout.starts[layout.count], offset = end + (variant % 2 == 0 ? 0 : 4096);
-        write_empty_batch(box, offset, 1000, (uint16_t)(variant / 2 + 1), 12345);
+        write_empty_batch(box, offset, 1000, (uint16_t)(WAL_FORMAT - 1 + variant / 2), 12345);
         box_open(box);
         box_assert_entries(box, 0, 1, 3, 1, 60);
         teardown(state);
@@ -259,6 +259,7 @@ static void a_log_keeps_its_secret_so_that_a_damaged_opening_is_still_noticed(vo
 struct forged {
     struct buf bytes;
     uint64_t number;
+    uint64_t segment;
 };
 
 /* Appends a batch with these records and a valid checksum. */
@@ -274,7 +275,7 @@ static void forge(struct forged *forged, const struct wal_record *records, size_
         buf_append_u8(&forged->bytes, 0);
     size_t size = forged->bytes.size - start;
     uint8_t *batch = forged->bytes.data + start;
-    struct wal_header header = {.segment = 1,
+    struct wal_header header = {.segment = forged->segment,
                                 .number = forged->number + 1,
                                 .synced = forged->number,
                                 .size = size,
@@ -284,14 +285,35 @@ static void forge(struct forged *forged, const struct wal_record *records, size_
     wal_put_checksum(batch, hash_bytes(bytes_of(batch, size), start));
 }
 
+struct forged_opening {
+    uint32_t stated_count; /* in the STORE record */
+    uint32_t count;
+    uint32_t ids[3];
+};
+
+static const struct forged_opening TWO_GROUPS = {2, 2, {0, 1}};
+
+static void forge_opening(struct forged *forged, const struct forged_opening *opening)
+{
+    struct wal_record records[1 + 3 * COUNT_OF(opening->ids)] = {
+        {.kind = WAL_RECORD_STORE, .group = opening->stated_count, .index = 77}};
+    size_t count = 1;
+    for (uint32_t i = 0; i < opening->count; i++) {
+        uint32_t id = opening->ids[i];
+        records[count++] = (struct wal_record){.kind = WAL_RECORD_HARD, .group = id};
+        records[count++] = (struct wal_record){.kind = WAL_RECORD_FLUSHED, .group = id};
+        records[count++] = (struct wal_record){.kind = WAL_RECORD_BASE, .group = id};
+    }
+    forge(forged, records, count);
+}
+
 static enum wal_err scan_forged(const struct wal_record *records, size_t count, struct buf *error)
 {
-    static const struct wal_record store = {.kind = WAL_RECORD_STORE, .group = 2, .index = 77};
-    struct forged forged = {0};
+    struct forged forged = {.segment = 1};
     struct wal_scan scan;
-    forge(&forged, &store, 1);
+    forge_opening(&forged, &TWO_GROUPS);
     forge(&forged, records, count);
-    wal_scan_init(&scan, "/wal", 2, 77);
+    wal_scan_init(&scan, "/wal", 77);
     enum wal_err err = wal_scan_segment(&scan, 1, buf_bytes(&forged.bytes), error);
     if (err == WAL_OK)
         err = wal_scan_finish(&scan, error);
@@ -309,6 +331,17 @@ static void invalid_records_are_refused_with_a_reason(void **state)
         const char *reason;
     } cases[] = {
         {{{.kind = WAL_RECORD_HARD, .group = 2}, {0}}, "the group does not exist"},
+        {{{.kind = WAL_RECORD_DROP, .group = 2}, {0}}, "the group does not exist"},
+        {{{.kind = WAL_RECORD_DROP}, {.kind = WAL_RECORD_DROP}}, "the group does not exist"},
+        {{{.kind = WAL_RECORD_DROP},
+          {.kind = WAL_RECORD_COPY, .entry_kind = ENTRY_NOOP, .index = 1, .term = 1}},
+         "the group does not exist"},
+        {{{.kind = WAL_RECORD_ADD, .group = 5}, {.kind = WAL_RECORD_HARD, .group = 4}},
+         "the group does not exist"},
+        {{{.kind = WAL_RECORD_ADD, .group = 1}, {0}}, "the group is added, but exists already"},
+        {{{.kind = WAL_RECORD_ADD, .group = WAL_GROUPS_MAX}, {0}}, "the group is too high"},
+        {{{.kind = WAL_RECORD_ADD, .group = UINT32_MAX}, {0}}, "the group is too high"},
+        {{{.kind = WAL_RECORD_ADD, .group = 2, .term = 1}, {0}}, "cannot be read"},
         {{{.kind = WAL_RECORD_HARD, .term = 5}, {.kind = WAL_RECORD_HARD, .term = 4}},
          "the term decreases"},
         {{{.kind = WAL_RECORD_FLUSHED, .index = 5}, {.kind = WAL_RECORD_FLUSHED, .index = 4}},
@@ -318,7 +351,7 @@ static void invalid_records_are_refused_with_a_reason(void **state)
          "below the snapshot mark"},
         {{{.kind = WAL_RECORD_STORE, .group = 1, .index = 77}, {0}},
          "not at the start of a segment"},
-        {{{.kind = (enum wal_record_kind)8}, {0}}, "cannot be read"},
+        {{{.kind = (enum wal_record_kind)10}, {0}}, "cannot be read"},
         {{{.kind = WAL_RECORD_ENTRY, .entry_kind = 9, .index = 1}, {0}}, "cannot be read"},
         {{{.kind = WAL_RECORD_ENTRY, .entry_kind = ENTRY_NOOP, .index = 0}, {0}}, "cannot be read"},
         {{{.kind = WAL_RECORD_ENTRY,
@@ -344,15 +377,54 @@ static void invalid_records_are_refused_with_a_reason(void **state)
     }
 }
 
+static void an_opening_with_a_wrong_list_of_groups_is_refused_with_a_reason(void **state)
+{
+    (void)state;
+    static const struct {
+        uint64_t segment; /* Segment 2 follows a segment with the groups 0 and 1. */
+        struct forged_opening opening;
+        const char *reason;
+    } cases[] = {
+        {1, {UINT32_MAX, 2, {0, 1}}, "lacks a record of one of its groups"},
+        {1, {1, 2, {0, 1}}, "continues after its last group"},
+        {1, {2, 2, {1, 0}}, "do not ascend"},
+        {1, {2, 2, {0, WAL_GROUPS_MAX}}, "the group is too high"},
+        {2, {2, 2, {0, 0}}, "do not ascend"},
+        {2, {2, 2, {0, 2}}, "the group does not exist"},
+        {2, {3, 3, {0, 1, 2}}, "the group does not exist"},
+        {2, {1, 1, {1}}, "lists only 1 of the 2 groups"},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct forged forged = {0};
+        struct buf error = {0};
+        struct wal_scan scan;
+        wal_scan_init(&scan, "/wal", 77);
+        for (forged.segment = 1; forged.segment <= cases[i].segment; forged.segment++) {
+            bool is_last = forged.segment == cases[i].segment;
+            buf_clear(&forged.bytes);
+            forge_opening(&forged, is_last ? &cases[i].opening : &TWO_GROUPS);
+            enum wal_err err =
+                wal_scan_segment(&scan, forged.segment, buf_bytes(&forged.bytes), &error);
+            assert_int_equal(err, is_last ? WAL_DAMAGED : WAL_OK);
+        }
+        buf_append_u8(&error, 0);
+        if (strstr((char *)error.data, cases[i].reason) == NULL)
+            fail_msg("case %zu: %s", i, (char *)error.data);
+        wal_scan_fini(&scan);
+        buf_free(&forged.bytes);
+        buf_free(&error);
+    }
+}
+
 static void a_segment_without_its_store_record_is_refused(void **state)
 {
     (void)state;
     static const struct wal_record hard = {.kind = WAL_RECORD_HARD, .term = 1};
-    struct forged forged = {0};
+    struct forged forged = {.segment = 1};
     struct buf error = {0};
     struct wal_scan scan;
     forge(&forged, &hard, 1);
-    wal_scan_init(&scan, "/wal", 2, 77);
+    wal_scan_init(&scan, "/wal", 77);
     assert_int_equal(wal_scan_segment(&scan, 1, buf_bytes(&forged.bytes), &error), WAL_DAMAGED);
     buf_append_u8(&error, 0);
     assert_non_null(strstr((char *)error.data, "does not begin with a STORE record"));
@@ -402,19 +474,23 @@ static void forged_records_that_a_writer_could_make_are_taken(void **state)
 static void the_example_of_the_format_document_is_what_is_written(void **state)
 {
     static const uint8_t batch[] = {
-        0x51, 0x57, 0x41, 0x4c, 0x02, 0x00, 0x00, 0x00, 0x01, 0x00, 0x00, 0x00,
-        0x00, 0x00, 0x00, 0x00, //
-        0x02, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x01, 0x00, 0x00, 0x00,
-        0x00, 0x00, 0x00, 0x00, //
-        0x70, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0xa8, 0x2f, 0xe9, 0x06,
-        0x44, 0xe2, 0x12, 0xff,                         //
-        0x89, 0x77, 0x66, 0x55, 0x44, 0x33, 0x22, 0x11, //
-        0x03, 0x00, 0x00, 0x00, 0x01, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,
-        0x02, 0x00, 0x00, 0x00,                                                 //
-        0x00, 0x00, 0x00, 0x00, 0x05, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, //
-        0x01, 0x01, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,
-        0x01, 0x00, 0x00, 0x00, //
-        0x00, 0x00, 0x00, 0x00, 0x05, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,
+        0x51, 0x57, 0x41, 0x4c, 0x03, 0x00, 0x00, 0x00,                         //
+        0x01, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,                         //
+        0x02, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,                         //
+        0x01, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,                         //
+        0x90, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,                         //
+        0xaa, 0x46, 0xd5, 0x68, 0x23, 0x41, 0xb6, 0x96,                         //
+        0x89, 0x77, 0x66, 0x55, 0x44, 0x33, 0x22, 0x11,                         //
+        0x03, 0x00, 0x00, 0x00, 0x01, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, //
+        0x02, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,                         //
+        0x05, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,                         //
+        0x01, 0x01, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, //
+        0x01, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,                         //
+        0x05, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,                         //
+        0x08, 0x00, 0x00, 0x00, 0x07, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, //
+        0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,                         //
+        0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,                         //
+        0x00, 0x00, 0x00, 0x00,                                                 //
     };
     struct box *box = *state;
     wal_put_hard_state(box->wal, 1, (struct wal_hard_state){.term = 5, .vote = 2});
@@ -423,6 +499,7 @@ static void the_example_of_the_format_document_is_what_is_written(void **state)
     noop->term = 5;
     wal_append(box->wal, 0, noop);
     entry_release(noop);
+    wal_add_group(box->wal, 7);
     box_settle(box);
     struct layout layout = layout_of(box);
     assert_int_equal(layout.starts[1], 256);
@@ -454,6 +531,7 @@ int main(void)
         TEST(a_batch_without_the_secret_of_the_log_is_ignored),
         TEST(a_log_keeps_its_secret_so_that_a_damaged_opening_is_still_noticed),
         cmocka_unit_test(invalid_records_are_refused_with_a_reason),
+        cmocka_unit_test(an_opening_with_a_wrong_list_of_groups_is_refused_with_a_reason),
         cmocka_unit_test(a_segment_without_its_store_record_is_refused),
         cmocka_unit_test(a_record_cut_anywhere_cannot_be_read),
         cmocka_unit_test(forged_records_that_a_writer_could_make_are_taken),

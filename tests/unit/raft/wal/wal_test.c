@@ -159,18 +159,16 @@ static void a_reset_replaces_the_log_and_drops_entries_above_it(void **state)
     box_assert_entries(box, 0, 7, 7, 3, 40);
 }
 
-static void more_groups_may_be_opened_but_not_fewer(void **state)
+static void the_number_of_groups_in_the_options_applies_only_to_a_new_log(void **state)
 {
     struct box *box = *state;
-    box_append(box, 2, 1, 1, 40);
-    box_settle(box);
-    box->options.group_count = 2;
-    assert_int_equal(box_try_open(box), WAL_FOREIGN);
-    assert_non_null(strstr(box_error(box), "has 3 groups, but only 2 are configured"));
-    box->options.group_count = 4;
-    box_open(box);
-    box_assert_entries(box, 2, 1, 1, 1, 40);
-    assert_int_equal(box_group(box, 3)->entry_count, 0);
+    box_append_each(box, 2, 1, 1, 40);
+    for (uint32_t count = 2; count <= 4; count++) {
+        box->options.group_count = count;
+        box_open(box);
+        assert_true(box->recovery->group_end == 3 && wal_group_count(box->wal) == 3);
+        box_assert_entries(box, 2, 1, 1, 1, 40);
+    }
 }
 
 static void the_log_of_another_store_is_refused_untouched(void **state)
@@ -702,6 +700,224 @@ static void opening_again_and_again_does_not_grow_the_log(void **state)
     assert_true(count_files(box, ".wal") <= 2);
 }
 
+/* ---- adding and dropping groups ---- */
+
+static bool has_segment(const struct box *box, uint64_t number)
+{
+    char path[64];
+    return sim_disk_exists(box->disk, box_segment_path(path, sizeof(path), number));
+}
+
+static void cut_power_and_open(struct box *box)
+{
+    sim_disk_cut_power_after(box->disk, 0);
+    box_drop(box);
+    sim_disk_crash(box->disk, &(struct prng){0}, SIM_CRASH_LOSE);
+    box_open(box);
+}
+
+static void assert_group_is_absent(const struct box *box, uint32_t id)
+{
+    assert_false(wal_has_group(box->wal, id));
+    assert_false(wal_recovery_group(box->recovery, id)->exists);
+}
+
+/* Gives the group a vote, members, a log start of 2, and the entries 3 .. last in term 1. */
+static void use_group(struct box *box, uint32_t id, uint64_t last)
+{
+    wal_put_hard_state(box->wal, id, (struct wal_hard_state){9, 2});
+    box_append_each(box, id, 1, last, 500);
+    box_compact(box, id, 2);
+}
+
+static void assert_group_has_only_entries(const struct box *box, uint32_t id, uint64_t last)
+{
+    const struct wal_group_state *group = box_group(box, id);
+    assert_true(group->hard.term == 0 && group->hard.vote == 0 && group->members.size == 0);
+    assert_true(group->base.index == 0 && group->flushed.index == 0);
+    box_assert_entries(box, id, 1, last, 1, 60);
+}
+
+static void an_added_group_takes_records_in_the_batch_that_adds_it(void **state)
+{
+    struct box *box = *state;
+    wal_add_group(box->wal, 7);
+    assert_true(wal_has_group(box->wal, 7) && wal_last_index(box->wal, 7) == 0);
+    wal_put_hard_state(box->wal, 7, (struct wal_hard_state){4, 1});
+    wal_put_reset(box->wal, 7, (struct wal_position){10, 3}, BYTES_LITERAL("split"));
+    box_append(box, 7, 11, 4, 60);
+    box_settle(box);
+    assert_int_equal(wal_written_batch(box->wal), 1);
+    for (int i = 0; i < 2; i++) { /* The second start also reads an opening with the group. */
+        cut_power_and_open(box);
+        assert_true(box->recovery->group_end == 8 && wal_group_count(box->wal) == 4);
+        assert_true(box_group(box, 7)->hard.term == 4 && box_group(box, 7)->base.index == 10);
+        box_assert_entries(box, 7, 11, 11, 4, 60);
+        for (uint32_t id = 3; id < 7; id++)
+            assert_group_is_absent(box, id);
+    }
+}
+
+static void adding_and_dropping_a_group_are_synced_in_every_mode(void **state)
+{
+    struct box *box = *state;
+    wal_set_sync_mode(box->wal, WAL_SYNC_NO);
+    wal_add_group(box->wal, 3);
+    box_settle(box);
+    assert_int_equal(wal_synced_batch(box->wal), 1);
+    wal_drop_group(box->wal, 0);
+    box_settle(box);
+    assert_int_equal(wal_synced_batch(box->wal), 2);
+    cut_power_and_open(box);
+    assert_group_has_only_entries(box, 3, 0);
+    assert_group_is_absent(box, 0);
+}
+
+static void the_groups_outlast_the_segments_that_added_and_dropped_them(void **state)
+{
+    struct box *box = *state;
+    wal_add_group(box->wal, WAL_GROUPS_MAX - 1);
+    wal_drop_group(box->wal, 1);
+    fill_and_compact(box, 20);
+    assert_false(has_segment(box, 1));
+    box_open(box);
+    assert_int_equal(box->recovery->group_end, WAL_GROUPS_MAX);
+    assert_group_has_only_entries(box, WAL_GROUPS_MAX - 1, 0);
+    assert_group_is_absent(box, 1);
+    assert_group_is_absent(box, WAL_GROUPS_MAX);
+}
+
+static void a_dropped_group_keeps_no_segment(void **state)
+{
+    struct box *box = *state;
+    use_group(box, 2, 100);
+    assert_true(has_segment(box, 1));
+    wal_drop_group(box->wal, 2);
+    box_settle(box);
+    assert_false(has_segment(box, 3));
+    /* The last segment begins with the group, and has its entries without the earlier ones. */
+    box_open(box);
+    assert_group_is_absent(box, 2);
+    assert_int_equal(box->recovery->group_end, 2);
+}
+
+static void a_group_that_is_added_again_at_once_keeps_no_old_segment(void **state)
+{
+    struct box *box = *state;
+    use_group(box, 2, 100);
+    wal_drop_group(box->wal, 2);
+    wal_add_group(box->wal, 2);
+    box_settle(box);
+    assert_false(has_segment(box, 3));
+    assert_int_equal(wal_pinned_bytes(box->wal, 2), 0);
+    box_open(box);
+    assert_group_has_only_entries(box, 2, 0);
+}
+
+static void a_dropped_group_keeps_its_segments_until_the_drop_is_durable(void **state)
+{
+    struct box *box = *state;
+    use_group(box, 2, 100);
+    box_append(box, 0, 1, 1, 60);
+    assert_true(wal_submit(box->wal, box->worker));
+    wal_drop_group(box->wal, 2);
+    assert_true(box_run(box));
+    sim_disk_fail(box->disk, SIM_FAULT_WRITE_FULL, true);
+    box_settle(box); /* On a full disk, the log deletes all the segments that it can. */
+    assert_true(wal_is_full(box->wal));
+    sim_disk_fail(box->disk, SIM_FAULT_NONE, false);
+    cut_power_and_open(box);
+    assert_int_equal(box_group(box, 2)->hard.term, 9);
+    box_assert_entries(box, 2, 3, 100, 1, 500);
+}
+
+static void an_opening_lists_the_groups_as_they_were_before_the_next_batch(void **state)
+{
+    struct box *box = *state;
+    use_group(box, 2, 4);
+    wal_drop_group(box->wal, 2);
+    wal_add_group(box->wal, 5);
+    box_append(box, 5, 1, 1, SEGMENT); /* The batch begins the second segment. */
+    assert_true(wal_submit(box->wal, box->worker));
+    assert_true(box_run(box));
+    /* The batch is torn, but the opening before it is valid. */
+    assert_true(sim_disk_flip_bits(box->disk, "/wal/0000000000000002.wal", SEGMENT / 2, 1));
+    box_open(box);
+    assert_group_is_absent(box, 5);
+    assert_int_equal(box_group(box, 2)->hard.term, 9);
+    box_assert_entries(box, 2, 3, 4, 1, 500);
+}
+
+static void a_group_that_is_added_again_inherits_nothing(void **state)
+{
+    struct box *box = *state;
+    /* Between the drop and the addition is nothing, a submission, a write, or a restart. */
+    for (int gap = 0; gap < 4; gap++) {
+        box_fini(box);
+        box_init(box, 3, SEGMENT);
+        box_open(box);
+        box_append_each(box, 0, 1, 1, 60); /* This entry keeps all segments. */
+        use_group(box, 1, 40);
+        box_append(box, 1, 3, 1, 500); /* a copy */
+        wal_drop_group(box->wal, 1);
+        if (gap == 1)
+            assert_true(wal_submit(box->wal, box->worker));
+        if (gap >= 2)
+            box_settle(box);
+        if (gap == 3)
+            box_open(box);
+        wal_add_group(box->wal, 1);
+        assert_int_equal(wal_last_index(box->wal, 1), 0);
+        /* These entries are no copies, although the dropped ones had the same index and term. */
+        for (uint64_t index = 1; index <= 4; index++)
+            box_append(box, 1, index, 1, 60);
+        (void)box_run(box);
+        box_settle(box);
+        assert_int_equal(wal_pinned_bytes(box->wal, 1), SEGMENT);
+        for (int i = 0; i < 2; i++) {
+            box_open(box);
+            assert_group_has_only_entries(box, 1, 4);
+        }
+    }
+}
+
+static void the_entries_of_a_dropped_group_are_not_reported_while_the_drop_waits(void **state)
+{
+    struct box *box = *state;
+    uint32_t group;
+    uint64_t first, last;
+    use_group(box, 1, 100);
+    assert_true(wal_find_pinning_group(box->wal, &group, &first, &last));
+    assert_true(wal_log_start_for_newest_segments(box->wal, 1) > 0);
+    wal_drop_group(box->wal, 1);
+    assert_false(wal_find_pinning_group(box->wal, &group, &first, &last));
+    wal_add_group(box->wal, 1);
+    for (int i = 0; i < 2; i++) { /* The batch collects, and then is in flight. */
+        assert_false(wal_find_pinning_group(box->wal, &group, &first, &last));
+        assert_int_equal(wal_log_start_for_newest_segments(box->wal, 1), 0);
+        assert_int_equal(wal_pinned_bytes(box->wal, 1), 0);
+        (void)wal_submit(box->wal, box->worker);
+    }
+    assert_true(box_run(box));
+}
+
+static void a_log_without_groups_is_not_taken_for_a_new_one(void **state)
+{
+    struct box *box = *state;
+    for (uint32_t id = 0; id < 3; id++)
+        wal_drop_group(box->wal, id);
+    box_settle(box);
+    for (int i = 0; i < 2; i++) {
+        box_open(box);
+        assert_false(box->recovery->fresh);
+        assert_true(box->recovery->group_end == 0 && wal_group_count(box->wal) == 0);
+    }
+    wal_add_group(box->wal, 1);
+    box_append_each(box, 1, 1, 2, 60);
+    box_open(box);
+    assert_group_has_only_entries(box, 1, 2);
+}
+
 /* ---- failed writes and a full disk ---- */
 
 static void a_full_disk_keeps_the_batch_and_a_retry_writes_all_of_it(void **state)
@@ -876,7 +1092,7 @@ int main(void)
         TEST(another_term_truncates_and_the_same_term_is_a_copy),
         TEST(a_lower_term_truncates_too),
         TEST(a_reset_replaces_the_log_and_drops_entries_above_it),
-        TEST(more_groups_may_be_opened_but_not_fewer),
+        TEST(the_number_of_groups_in_the_options_applies_only_to_a_new_log),
         TEST(the_log_of_another_store_is_refused_untouched),
         TEST(sixteen_small_entries_cost_one_write_and_one_sync),
         TEST(records_that_arrive_during_a_write_share_the_next_sync),
@@ -902,6 +1118,16 @@ int main(void)
         TEST(old_bytes_of_a_reused_segment_are_never_replayed),
         TEST(spare_files_of_a_deleted_log_are_not_replayed),
         TEST(opening_again_and_again_does_not_grow_the_log),
+        TEST(an_added_group_takes_records_in_the_batch_that_adds_it),
+        TEST(adding_and_dropping_a_group_are_synced_in_every_mode),
+        TEST(the_groups_outlast_the_segments_that_added_and_dropped_them),
+        TEST(a_dropped_group_keeps_no_segment),
+        TEST(a_group_that_is_added_again_at_once_keeps_no_old_segment),
+        TEST(a_dropped_group_keeps_its_segments_until_the_drop_is_durable),
+        TEST(an_opening_lists_the_groups_as_they_were_before_the_next_batch),
+        TEST(a_group_that_is_added_again_inherits_nothing),
+        TEST(the_entries_of_a_dropped_group_are_not_reported_while_the_drop_waits),
+        TEST(a_log_without_groups_is_not_taken_for_a_new_one),
         TEST(a_full_disk_keeps_the_batch_and_a_retry_writes_all_of_it),
         TEST(partial_bytes_of_a_full_disk_are_overwritten_by_the_retry),
         TEST(a_requested_sync_is_still_due_after_a_full_disk),
