@@ -63,6 +63,7 @@ struct wal {
     enum wal_sync sync;
     uint32_t group_count; /* the groups that exist after the collecting batch */
     struct wal_groups groups;
+    uint64_t listed_size; /* the sum of wal_listed_size over the submitted states of the groups */
     struct journal *journal; /* NULL: the log is not volatile */
 
     struct wal_batch batches[2];
@@ -121,6 +122,18 @@ struct wal {
 /* Fills `opening` with the first batch of a segment: the store's id and the submitted state of
  * every group that exists in this state. */
 void wal_fill_opening_batch(const struct wal *wal, struct wal_batch *opening);
+
+/* Returns the size of the records that an opening has for a group in this state. */
+static inline uint64_t wal_listed_size(const struct wal_opening_state *facts)
+{
+    return facts->exists ? 3 * WAL_RECORD_SIZE + facts->members.size : 0;
+}
+
+/* Returns the size of the opening of the next segment. */
+static inline uint64_t wal_opening_size(const struct wal *wal)
+{
+    return wal_round_up(WAL_HEADER_SIZE + WAL_RECORD_SIZE + wal->listed_size, WAL_ALIGN);
+}
 
 /* Updates the list of segments, the sizes and the counters from the writer's state. Call after each
  * task and while opening. */

@@ -116,7 +116,9 @@ static bool should_leave_segment(const struct wal *wal)
 {
     ASSERT(!wal->busy); /* While a job runs, the writer belongs to the WAL thread. */
     const struct wal_writer *writer = &wal->writer;
-    bool is_oversized = writer->size > writer->segment_size && wal->needed > writer->segment;
+    /* If the opening alone needs this size, the next segment would be as large. */
+    bool is_oversized = writer->size > writer->segment_size && wal->needed > writer->segment &&
+                        writer->size > wal_round_up(wal_opening_size(wal), WAL_PAGE);
     /* With many groups, the opening alone may fill half of a small segment. */
     bool has_two_files = wal_should_shrink(wal) && writer->next != NULL &&
                          writer->offset > 2 * wal_batch_size(&wal->task.opening);

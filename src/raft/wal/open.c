@@ -314,6 +314,8 @@ static struct wal *build_log(const struct wal_options *options, struct found *fo
     for (uint32_t id = 0; id < scan->replay.group_end; id++)
         if (scan->replay.groups[id].state.exists)
             restore_group(wal_groups_insert(&wal->groups, id), &scan->replay.groups[id]);
+    for (uint32_t i = 0; i < wal->groups.count; i++)
+        wal->listed_size += wal_listed_size(&wal->groups.items[i].submitted);
     wal_batch_init(&wal->batches[0]);
     wal_batch_init(&wal->batches[1]);
     wal_batch_init(&wal->task.opening);

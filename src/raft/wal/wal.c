@@ -289,6 +289,7 @@ void wal_fill_opening_batch(const struct wal *wal, struct wal_batch *opening)
             append_opening_state(opening, id, &group->submitted);
     }
     wal_batch_close(opening);
+    ASSERT(wal_batch_size(opening) == wal_opening_size(wal));
 }
 
 /* ---- the WAL thread ---- */
@@ -388,6 +389,8 @@ static struct wal_group *listed_group_at(const struct wal *wal, const struct buf
 
 static void submit_group_state(struct wal *wal, struct wal_group *group)
 {
+    wal->listed_size -= wal_listed_size(&group->submitted);
+    wal->listed_size += wal_listed_size(&group->collected);
     if (group->drop_batch == wal->batch_number)
         clear_opening_state(&group->submitted); /* Only a drop lets a term or an index decrease. */
     copy_opening_state(&group->submitted, &group->collected);
@@ -531,7 +534,9 @@ void wal_update_segments(struct wal *wal)
         buf_append(&wal->segments, bytes_of(&current, sizeof(current)));
     }
     update_oldest_needed_segment(wal);
-    wal->room = writer->size - writer->offset + writer->next_size;
+    wal->room = writer->size - writer->offset;
+    if (writer->next_size > wal_opening_size(wal))
+        wal->room += writer->next_size - wal_opening_size(wal);
     wal_update_oldest_tail_segment(wal);
     wal->spares_size = writer->spare_count * writer->segment_size;
     wal->size_bytes = writer->next_size + wal->spares_size;

@@ -918,6 +918,32 @@ static void a_log_without_groups_is_not_taken_for_a_new_one(void **state)
     assert_group_has_only_entries(box, 1, 2);
 }
 
+/* With all groups, the opening is larger than five segments. */
+static void an_opening_larger_than_a_segment_does_not_keep_the_log_switching(void **state)
+{
+    struct box *box = *state;
+    for (uint32_t id = 3; id < WAL_GROUPS_MAX; id++)
+        wal_add_group(box->wal, id);
+    for (int jobs = 0; wal_submit(box->wal, box->worker); jobs++)
+        assert_true(box_run(box) && jobs < 20);
+    box_open(box);
+    assert_int_equal(wal_group_count(box->wal), WAL_GROUPS_MAX);
+    for (uint32_t id = 1; id < WAL_GROUPS_MAX; id++)
+        wal_drop_group(box->wal, id);
+    box_settle(box);
+    assert_int_equal(wal_size_bytes(box->wal) - wal_spares_size(box->wal), SEGMENT);
+}
+
+static void the_room_of_a_log_does_not_include_its_next_opening(void **state)
+{
+    struct box *box = *state;
+    for (uint32_t id = 3; id < 50; id++)
+        wal_add_group(box->wal, id);
+    box_append_each(box, 0, 1, 1, SEGMENT / 2); /* The next segment is prepared. */
+    uint64_t opening = wal_round_up(WAL_HEADER_SIZE + (1 + 3 * 50) * WAL_RECORD_SIZE, WAL_ALIGN);
+    assert_int_equal(wal_room_bytes(box->wal), 2 * SEGMENT - wal_written_bytes(box->wal) - opening);
+}
+
 /* ---- failed writes and a full disk ---- */
 
 static void a_full_disk_keeps_the_batch_and_a_retry_writes_all_of_it(void **state)
@@ -1128,6 +1154,8 @@ int main(void)
         TEST(a_group_that_is_added_again_inherits_nothing),
         TEST(the_entries_of_a_dropped_group_are_not_reported_while_the_drop_waits),
         TEST(a_log_without_groups_is_not_taken_for_a_new_one),
+        TEST(an_opening_larger_than_a_segment_does_not_keep_the_log_switching),
+        TEST(the_room_of_a_log_does_not_include_its_next_opening),
         TEST(a_full_disk_keeps_the_batch_and_a_retry_writes_all_of_it),
         TEST(partial_bytes_of_a_full_disk_are_overwritten_by_the_retry),
         TEST(a_requested_sync_is_still_due_after_a_full_disk),
