@@ -256,13 +256,13 @@ static enum wal_result reuse_spare(struct wal_writer *writer, uint64_t number)
 
 /* Removes the file of a new segment if the disk has no space for the whole segment. Otherwise the
  * next start would treat the file as a part of the log. */
-static void remove_unfinished_segment(struct wal_writer *writer, uint64_t number)
+static enum disk_err remove_unfinished_segment(struct wal_writer *writer, uint64_t number)
 {
     ASSERT(number > writer->segment);
     char name[WAL_NAME_SIZE];
     wal_segment_name(name, number);
     const char *path = wal_path(&writer->path, writer->dir, name);
-    (void)DURABLE_STEP(wal_segment_given_up, writer->disk->ops->remove(writer->disk, path));
+    return DURABLE_STEP(wal_segment_given_up, writer->disk->ops->remove(writer->disk, path));
 }
 
 /* Creates a segment of at least *size bytes, or reuses a spare file. Sets *size to the size of the
@@ -287,7 +287,7 @@ static enum wal_result make_segment(struct wal_writer *writer, uint64_t number, 
     if (err != DISK_OK) {
         result = result_of_disk_call(writer, err, "allocate", number, 0);
         close_file(out);
-        remove_unfinished_segment(writer, number);
+        (void)remove_unfinished_segment(writer, number);
         return result;
     }
     writer->counters.segments_made += fresh;
@@ -333,8 +333,23 @@ enum wal_result wal_writer_prepare_segment(struct wal_writer *writer, uint64_t s
     return DURABLE_STEP(wal_segment_named, sync_dir(writer, number));
 }
 
+/* Durably deletes the next segment after the disk has refused its opening. The opening may be
+ * complete nevertheless, and the next batch in the current segment will get the same number. A
+ * start would take that for damage. Returns WAL_RESULT_FULL unless the deletion fails. */
+static enum wal_result give_up_next_segment(struct wal_writer *writer)
+{
+    uint64_t number = writer->segment + 1;
+    close_file(&writer->next);
+    writer->next_size = 0;
+    if (remove_unfinished_segment(writer, number) != DISK_OK)
+        return report_failure(writer, "remove", number, 0);
+    enum wal_result result = DURABLE_STEP(wal_retirement_synced, sync_dir(writer, number));
+    return result == WAL_RESULT_OK ? WAL_RESULT_FULL : result;
+}
+
 /* Makes the next segment the current one. The old segment stays the current one until the opening
- * is written, so the writer is unchanged if the disk is full at an earlier step. */
+ * is written, so the log can continue there if the disk is full. A batch that needs the next
+ * segment (more > 0) waits instead, and its next attempt writes the same opening. */
 enum wal_result wal_writer_switch_segment(struct wal_writer *writer, struct wal_batch *opening,
                                           uint64_t more)
 {
@@ -356,7 +371,7 @@ enum wal_result wal_writer_switch_segment(struct wal_writer *writer, struct wal_
         writer->segment = old.segment;
         writer->size = old.size;
         writer->offset = old.offset;
-        return result;
+        return more > 0 ? result : give_up_next_segment(writer);
     }
     writer->next = NULL;
     writer->next_size = 0;

@@ -997,6 +997,22 @@ static void partial_bytes_of_a_full_disk_are_overwritten_by_the_retry(void **sta
     assert_int_equal(box_group(box, 0)->entry_count, 3);
 }
 
+/* The refused write of a whole page has stored the opening, which is shorter. */
+static void a_switch_that_the_full_disk_refuses_leaves_no_opening_behind(void **state)
+{
+    struct box *box = *state;
+    box_append_each(box, 0, 1, 1, 300000);
+    wal_put_reset(box->wal, 0, (struct wal_position){1, 1}, BYTES_LITERAL("members"));
+    assert_true(wal_submit(box->wal, box->worker) && box_run(box));
+    sim_disk_fail(box->disk, SIM_FAULT_WRITE_FULL, false);
+    box_settle(box); /* The log tries to leave the large segment. */
+    assert_int_equal(wal_counters(box->wal).full, 1);
+    box_append(box, 0, 2, 1, 60);
+    assert_true(wal_submit(box->wal, box->worker) && box_run(box));
+    box_open(box);
+    box_assert_entries(box, 0, 2, 2, 1, 60);
+}
+
 static void a_requested_sync_is_still_due_after_a_full_disk(void **state)
 {
     struct box *box = *state;
@@ -1158,6 +1174,7 @@ int main(void)
         TEST(the_room_of_a_log_does_not_include_its_next_opening),
         TEST(a_full_disk_keeps_the_batch_and_a_retry_writes_all_of_it),
         TEST(partial_bytes_of_a_full_disk_are_overwritten_by_the_retry),
+        TEST(a_switch_that_the_full_disk_refuses_leaves_no_opening_behind),
         TEST(a_requested_sync_is_still_due_after_a_full_disk),
         TEST(a_crash_while_the_disk_is_full_loses_only_what_was_not_promised),
         TEST(a_full_disk_opens_with_a_small_segment),
