@@ -3,11 +3,8 @@
 #pragma once
 
 #include "base/codec/slot.h"
+#include "base/codec/split_rows.h"
 #include "raft/group/shard_set.h"
-
-struct slot_range {
-    uint16_t first, last;
-};
 
 struct slot_map {
     uint32_t shard_count;
