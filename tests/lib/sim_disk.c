@@ -13,9 +13,10 @@ struct inode {
     uint32_t refs;   /* references from names (current and durable), pending changes and handles */
     struct buf data;
     uint64_t durable_size;
-    bool changed;      /* the file was changed since the last sync */
-    struct buf undo;   /* (sector number in 8 host-order bytes, old content)* */
-    struct buf undone; /* one byte for each sector; 1: its old content is in `undo` */
+    bool changed;       /* the file was changed since the last sync */
+    struct buf undo;    /* (sector number in 8 host-order bytes, old content)* */
+    struct buf undone;  /* one byte for each sector; 1: its old content is in `undo` */
+    uint64_t last_walk; /* see inode_visit */
 };
 
 struct name {
@@ -53,6 +54,8 @@ struct sim_disk {
     bool fault_always;
     uint64_t fault_after; /* matching calls that succeed before the fault */
     uint64_t reads_now;   /* number of calls of sim_read_now */
+    uint64_t walks;
+    bool refuses_links;
     struct sim_disk_counts counts;
 };
 
@@ -127,6 +130,15 @@ static void inode_release(struct inode *inode)
     buf_free(&inode->undo);
     buf_free(&inode->undone);
     mem_free(inode);
+}
+
+/* Returns true if a walk over the names meets the file for the first time. */
+static bool inode_visit(struct inode *inode, uint64_t walk)
+{
+    bool is_first = inode != NULL && inode->last_walk != walk;
+    if (is_first)
+        inode->last_walk = walk;
+    return is_first;
 }
 
 static void inode_resize(struct inode *inode, uint64_t size)
@@ -512,6 +524,36 @@ static enum disk_err sim_size(struct disk_file *disk_file, uint64_t *size)
     return DISK_OK;
 }
 
+static enum disk_err sim_link_count(struct disk_file *disk_file, uint64_t *count)
+{
+    struct sim_file *file = file_of(disk_file);
+    const struct list *names = &file->disk->names;
+    if (is_dead(file) || strikes(file->disk, SIM_FAULT_SIZE_IO))
+        return fail(DISK_IO);
+    *count = 0;
+    for (struct list *node = names->next; node != names; node = node->next)
+        *count += CONTAINER_OF(node, struct name, node)->inode == file->inode;
+    return DISK_OK;
+}
+
+static enum disk_err sim_link(struct disk *disk, const char *from, const char *to)
+{
+    struct sim_disk *sim = sim_of(disk);
+    if (!step(sim))
+        return fail(DISK_IO);
+    const struct name *name = name_find(&sim->names, from);
+    if (name == NULL)
+        return fail(DISK_ABSENT);
+    if (name_find(&sim->names, to) != NULL)
+        return fail(DISK_EXISTS);
+    if (sim->refuses_links || name->inode == NULL) {
+        errno = EPERM;
+        return DISK_IO;
+    }
+    (void)change_make(sim, CHANGE_CREATE, to, NULL, name->inode);
+    return DISK_OK;
+}
+
 static enum disk_err sim_rename(struct disk *disk, const char *from, const char *to)
 {
     struct sim_disk *sim = sim_of(disk);
@@ -627,6 +669,8 @@ static const struct disk_ops sim_ops = {
     .sync = sim_sync,
     .allocate = sim_allocate,
     .size = sim_size,
+    .link_count = sim_link_count,
+    .link = sim_link,
     .rename = sim_rename,
     .remove = sim_remove,
     .make_dir = sim_make_dir,
@@ -663,20 +707,38 @@ void sim_disk_free(struct disk *disk)
     mem_free(sim);
 }
 
+struct inode_pair {
+    const struct inode *original;
+    struct inode *copy;
+};
+
+/* Copies a file once, however many names it has. */
+static struct inode *copy_inode(struct sim_disk *to, const struct inode *inode, struct buf *pairs)
+{
+    const struct inode_pair *known = (const void *)pairs->data;
+    for (size_t i = 0; i < pairs->size / sizeof(*known); i++) {
+        if (known[i].original == inode)
+            return known[i].copy;
+    }
+    struct inode_pair pair = {inode, inode_new(to)};
+    buf_append(&pair.copy->data, buf_bytes(&inode->data));
+    inode_settle(pair.copy);
+    buf_append(pairs, bytes_of(&pair, sizeof(pair)));
+    return pair.copy;
+}
+
 struct disk *sim_disk_copy(const struct disk *disk)
 {
     const struct list *names = &sim_of(disk)->names;
     struct sim_disk *copy = sim_of(sim_disk_new());
+    struct buf pairs = {0}; /* struct inode_pair */
     for (struct list *node = names->next; node != names; node = node->next) {
         const struct name *name = CONTAINER_OF(node, struct name, node);
-        struct inode *inode = name->inode == NULL ? NULL : inode_new(copy);
-        if (inode != NULL) {
-            buf_append(&inode->data, buf_bytes(&name->inode->data));
-            inode_settle(inode);
-        }
+        struct inode *inode = name->inode == NULL ? NULL : copy_inode(copy, name->inode, &pairs);
         name_set(&copy->names, name->path, inode);
         name_set(&copy->durable_names, name->path, inode);
     }
+    buf_free(&pairs);
     return &copy->disk;
 }
 
@@ -771,6 +833,11 @@ void sim_disk_fail_later(struct disk *disk, enum sim_fault fault, uint64_t calls
     sim_of(disk)->fault_after = calls;
 }
 
+void sim_disk_refuse_links(struct disk *disk)
+{
+    sim_of(disk)->refuses_links = true;
+}
+
 void sim_disk_set_capacity(struct disk *disk, uint64_t bytes)
 {
     sim_of(disk)->capacity = bytes;
@@ -778,11 +845,11 @@ void sim_disk_set_capacity(struct disk *disk, uint64_t bytes)
 
 uint64_t sim_disk_used(const struct disk *disk)
 {
-    const struct sim_disk *sim = sim_of(disk);
-    uint64_t used = 0;
+    struct sim_disk *sim = sim_of(disk);
+    uint64_t used = 0, walk = ++sim->walks;
     for (struct list *node = sim->names.next; node != &sim->names; node = node->next) {
         const struct name *name = CONTAINER_OF(node, struct name, node);
-        used += name->inode == NULL ? 0 : name->inode->data.size;
+        used += inode_visit(name->inode, walk) ? name->inode->data.size : 0;
     }
     return used;
 }

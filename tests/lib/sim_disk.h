@@ -2,9 +2,9 @@
  * removes unsynced data completely, partly, or in the middle of a write.
  *
  * The content and size of a file are durable after a sync of the file. The change of a name
- * (create, rename, remove, make_dir) is durable after sync_dir of its directory. Without sync_dir,
- * even a synced file can lose its name: POSIX allows this, although ext4 would keep the name. A
- * rename is atomic. If a directory loses its name, all files in it are lost.
+ * (create, link, rename, remove, make_dir) is durable after sync_dir of its directory. Without
+ * sync_dir, even a synced file can lose its name: POSIX allows this, although ext4 would keep the
+ * name. A rename is atomic. If a directory loses its name, all files in it are lost.
  *
  * Only one thread may use the disk at a time. The directory of a path is the part before its last
  * slash, and need not exist. `remove` also removes an empty directory. */
@@ -38,7 +38,7 @@ enum { SIM_SECTOR_SIZE = 512 };
 void sim_disk_crash(struct disk *disk, struct prng *prng, enum sim_crash how);
 
 /* Returns the number of steps so far. Each call that changes the disk is a step, even if it fails:
- * open that creates a file, write, sync, allocate, rename, remove, make_dir, sync_dir. */
+ * open that creates a file, write, sync, allocate, link, rename, remove, make_dir, sync_dir. */
 uint64_t sim_disk_steps(const struct disk *disk);
 
 /* Cuts the power after this many further steps. All later calls fail with DISK_IO and change
@@ -67,7 +67,11 @@ void sim_disk_fail(struct disk *disk, enum sim_fault fault, bool always);
 /* Sets a fault for one call, after `calls` calls of that kind have succeeded. */
 void sim_disk_fail_later(struct disk *disk, enum sim_fault fault, uint64_t calls);
 
-/* Limits the total size of all files. Initially there is no limit. */
+/* From now on, the disk is like a file system without hard links, also after a crash. */
+void sim_disk_refuse_links(struct disk *disk);
+
+/* Limits the total size of all files; one with several names counts once. Initially there is no
+ * limit. */
 void sim_disk_set_capacity(struct disk *disk, uint64_t bytes);
 uint64_t sim_disk_used(const struct disk *disk);
 

@@ -5,7 +5,7 @@
 
 #include "base/util/steps.h"
 
-enum { READ_CHUNK_MIN = 4096 };
+enum { READ_CHUNK_MIN = 4096, COPY_CHUNK_SIZE = 1 << 20 };
 
 const char *disk_err_text(enum disk_err err)
 {
@@ -67,6 +67,13 @@ static enum disk_err read_to_end(struct disk_file *file, struct buf *out)
     return err;
 }
 
+static void close_and_keep_errno(struct disk_file *file)
+{
+    int reason = errno;
+    file->ops->close(file);
+    errno = reason;
+}
+
 enum disk_err disk_read_file(struct disk *disk, const char *path, struct buf *out)
 {
     buf_clear(out);
@@ -75,14 +82,11 @@ enum disk_err disk_read_file(struct disk *disk, const char *path, struct buf *ou
     if (err != DISK_OK)
         return err;
     err = read_to_end(file, out);
-    int reason = errno;
-    file->ops->close(file);
-    errno = reason;
+    close_and_keep_errno(file);
     return err;
 }
 
-/* Writes a file. On DISK_OK its content and size are durable, but not its name. */
-static enum disk_err write_new_file(struct disk *disk, const char *path, struct bytes content)
+enum disk_err disk_write_file(struct disk *disk, const char *path, struct bytes content)
 {
     struct disk_file *file = NULL;
     enum disk_err err = disk->ops->open(disk, path, true, &file);
@@ -96,10 +100,60 @@ static enum disk_err write_new_file(struct disk *disk, const char *path, struct 
     }
     if (err == DISK_OK)
         err = DURABLE_STEP(file_synced, file->ops->sync(file));
-    int reason = errno;
-    file->ops->close(file);
-    errno = reason;
+    close_and_keep_errno(file);
     return err;
+}
+
+static enum disk_err copy_content(struct disk_file *from, struct disk_file *to)
+{
+    struct buf chunk = {0};
+    struct iovec part = {.iov_base = buf_reserve(&chunk, COPY_CHUNK_SIZE),
+                         .iov_len = COPY_CHUNK_SIZE};
+    enum disk_err err = DISK_OK;
+    for (uint64_t at = 0; err == DISK_OK && part.iov_len == COPY_CHUNK_SIZE; at += part.iov_len) {
+        err = from->ops->read(from, at, part.iov_base, COPY_CHUNK_SIZE, &part.iov_len);
+        if (err == DISK_OK && part.iov_len > 0)
+            err = DURABLE_STEP(file_written, to->ops->write(to, at, &part, 1));
+    }
+    int reason = errno;
+    buf_free(&chunk);
+    errno = reason;
+    return err == DISK_OK ? DURABLE_STEP(file_synced, to->ops->sync(to)) : err;
+}
+
+/* An existing file must not be overwritten, because it may be a hard link to the source. */
+static enum disk_err create_new_file(struct disk *disk, const char *path, struct disk_file **out)
+{
+    enum disk_err err = disk->ops->open_cached(disk, path, out);
+    if (err == DISK_ABSENT)
+        return disk->ops->open(disk, path, true, out);
+    if (err != DISK_OK)
+        return err;
+    (*out)->ops->close(*out);
+    errno = EEXIST;
+    return DISK_EXISTS;
+}
+
+enum disk_err disk_copy_file(struct disk *disk, const char *from, const char *to)
+{
+    struct disk_file *source = NULL, *copy = NULL;
+    enum disk_err err = disk->ops->open_cached(disk, from, &source);
+    if (err != DISK_OK)
+        return err;
+    err = create_new_file(disk, to, &copy);
+    if (err == DISK_OK) {
+        err = copy_content(source, copy);
+        close_and_keep_errno(copy);
+    }
+    close_and_keep_errno(source);
+    return err;
+}
+
+/* File systems refuse a hard link with EPERM, EXDEV, EMLINK, EOPNOTSUPP, ENOSYS or EACCES. */
+enum disk_err disk_link_or_copy_file(struct disk *disk, const char *from, const char *to)
+{
+    enum disk_err err = disk->ops->link(disk, from, to);
+    return err == DISK_IO && errno != EIO ? disk_copy_file(disk, from, to) : err;
 }
 
 enum disk_err disk_replace_file(struct disk *disk, const char *dir, const char *path,
@@ -109,7 +163,7 @@ enum disk_err disk_replace_file(struct disk *disk, const char *dir, const char *
     buf_printf(&temporary, "%s.tmp", path);
     buf_append_u8(&temporary, 0);
     const char *temporary_path = (const char *)temporary.data;
-    enum disk_err err = write_new_file(disk, temporary_path, content);
+    enum disk_err err = disk_write_file(disk, temporary_path, content);
     if (err == DISK_OK)
         err = DURABLE_STEP(file_replaced, disk->ops->rename(disk, temporary_path, path));
     if (err == DISK_OK)

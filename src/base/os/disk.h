@@ -57,6 +57,11 @@ struct disk_ops {
      * zero. */
     enum disk_err (*allocate)(struct disk_file *file, uint64_t size);
     enum disk_err (*size)(struct disk_file *file, uint64_t *size);
+    /* Sets *count to the number of names that the file has now. */
+    enum disk_err (*link_count)(struct disk_file *file, uint64_t *count);
+    /* Gives the file `from` the further name `to`, a hard link. Returns DISK_EXISTS if `to` exists.
+     * A file system without hard links returns DISK_IO, and errno is not EIO. */
+    enum disk_err (*link)(struct disk *disk, const char *from, const char *to);
     enum disk_err (*rename)(struct disk *disk, const char *from, const char *to);
     enum disk_err (*remove)(struct disk *disk, const char *path);
     /* Returns DISK_EXISTS if the path exists. */
@@ -90,6 +95,18 @@ MUST_USE enum disk_err disk_make_dir(struct disk *disk, const char *path);
 
 /* Clears `out` and reads a whole file into it. Returns DISK_ABSENT if the file does not exist. */
 MUST_USE enum disk_err disk_read_file(struct disk *disk, const char *path, struct buf *out);
+
+/* Creates or overwrites a file. On DISK_OK its content and size are durable, but not its name. */
+MUST_USE enum disk_err disk_write_file(struct disk *disk, const char *path, struct bytes content);
+
+/* Copies a file that does not change meanwhile, with the durability of disk_write_file. Returns
+ * DISK_ABSENT if `from` does not exist, and DISK_EXISTS if `to` exists; both change nothing. After
+ * other errors, `to` may be incomplete. */
+MUST_USE enum disk_err disk_copy_file(struct disk *disk, const char *from, const char *to);
+
+/* Like disk_copy_file, but makes a hard link if the file system allows it. REQUIRES: the content of
+ * `from` is durable. */
+MUST_USE enum disk_err disk_link_or_copy_file(struct disk *disk, const char *from, const char *to);
 
 /* Replaces a file atomically: after a crash it has either the old or the new content. Writes
  * path.tmp, syncs it, renames it to path, and syncs dir (the directory of path). */

@@ -1,5 +1,6 @@
 #include "base/os/disk_null.h"
 
+#include <errno.h>
 #include <pthread.h>
 #include <string.h>
 
@@ -98,6 +99,22 @@ static enum disk_err size_of_file(struct disk_file *file, uint64_t *size)
     return DISK_OK;
 }
 
+static enum disk_err count_links(struct disk_file *file, uint64_t *count)
+{
+    (void)file;
+    *count = 1;
+    return DISK_OK;
+}
+
+static enum disk_err refuse_link(struct disk *disk, const char *from, const char *to)
+{
+    (void)disk;
+    (void)from;
+    (void)to;
+    errno = EPERM;
+    return DISK_IO;
+}
+
 static enum disk_err rename_file(struct disk *disk, const char *from, const char *to)
 {
     struct null_disk *here = null_disk_of(disk);
@@ -169,6 +186,8 @@ static const struct disk_ops null_ops = {
     .sync = sync_file,
     .allocate = allocate_file,
     .size = size_of_file,
+    .link_count = count_links,
+    .link = refuse_link,
     .rename = rename_file,
     .remove = remove_file,
     .make_dir = change_dir,

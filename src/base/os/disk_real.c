@@ -215,6 +215,21 @@ static enum disk_err real_size(struct disk_file *file, uint64_t *size)
     return DISK_OK;
 }
 
+static enum disk_err real_link_count(struct disk_file *file, uint64_t *count)
+{
+    struct stat stat;
+    if (fstat(fd_of(file), &stat) != 0)
+        return error_from_errno();
+    *count = (uint64_t)stat.st_nlink;
+    return DISK_OK;
+}
+
+static enum disk_err real_link(struct disk *disk, const char *from, const char *to)
+{
+    (void)disk;
+    return result_of_system_call(link(from, to));
+}
+
 static enum disk_err real_rename(struct disk *disk, const char *from, const char *to)
 {
     (void)disk;
@@ -301,6 +316,8 @@ static const struct disk_ops real_ops = {
     .sync = real_sync,
     .allocate = real_allocate,
     .size = real_size,
+    .link_count = real_link_count,
+    .link = real_link,
     .rename = real_rename,
     .remove = real_remove,
     .make_dir = real_make_dir,

@@ -254,6 +254,45 @@ static void replace_file_makes_and_overwrites_and_leaves_no_other_file(void **st
     buf_free(&path);
 }
 
+static uint64_t count_links(struct disk *disk, const char *path)
+{
+    struct disk_file *file;
+    uint64_t count;
+    assert_int_equal(disk->ops->open_cached(disk, path, &file), DISK_OK);
+    assert_int_equal(file->ops->link_count(file, &count), DISK_OK);
+    file->ops->close(file);
+    return count;
+}
+
+static void links_and_copies_have_the_content_and_never_replace_a_file(void **state)
+{
+    struct place *place = *state;
+    struct disk *disk = place->disk;
+    struct buf content = {0}, found = {0};
+    char *from = mem_copy_string(path_in(place, "from"));
+    assert_int_equal(disk_link_or_copy_file(disk, from, path_in(place, "link")), DISK_ABSENT);
+    assert_int_equal(disk_copy_file(disk, from, path_in(place, "copy")), DISK_ABSENT);
+    for (size_t i = 0; i < (2 << 20) + 1; i++)
+        buf_append_u8(&content, (uint8_t)(i % 251));
+    assert_int_equal(disk_write_file(disk, from, buf_bytes(&content)), DISK_OK);
+    assert_int_equal(disk_copy_file(disk, from, path_in(place, "copy")), DISK_OK);
+    assert_int_equal(count_links(disk, from), 1);
+    assert_int_equal(disk_link_or_copy_file(disk, from, path_in(place, "link")), DISK_OK);
+    assert_int_equal(count_links(disk, from), 2);
+    assert_int_equal(disk_link_or_copy_file(disk, from, path_in(place, "copy")), DISK_EXISTS);
+    assert_int_equal(disk_copy_file(disk, from, path_in(place, "link")), DISK_EXISTS);
+    assert_int_equal(disk->ops->remove(disk, from), DISK_OK);
+    for (int i = 0; i < 2; i++) {
+        const char *path = path_in(place, i == 0 ? "link" : "copy");
+        assert_int_equal(count_links(disk, path), 1);
+        assert_int_equal(disk_read_file(disk, path, &found), DISK_OK);
+        assert_true(bytes_equal(buf_bytes(&found), buf_bytes(&content)));
+    }
+    mem_free(from);
+    buf_free(&content);
+    buf_free(&found);
+}
+
 static void free_space_is_reported(void **state)
 {
     struct place *place = *state;
@@ -466,6 +505,7 @@ int main(void)
         ON_BOTH(allocate_grows_with_zeroes_and_cuts),
         ON_BOTH(names_are_listed_in_order_and_rename_replaces),
         ON_BOTH(replace_file_makes_and_overwrites_and_leaves_no_other_file),
+        ON_BOTH(links_and_copies_have_the_content_and_never_replace_a_file),
         ON_BOTH(free_space_is_reported),
         ON_SIM(a_made_directory_has_its_name_synced),
         ON_SIM(a_crash_loses_what_was_not_synced_and_keeps_what_was),
