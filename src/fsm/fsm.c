@@ -30,12 +30,17 @@ void fsm_close(struct fsm *fsm)
 bool fsm_is_busy(const struct fsm *fsm)
 {
     return fsm->flush_state == FSM_FLUSH_RUNNING || fsm->work != NULL || fsm->snapshot_jobs > 0 ||
-           fsm->is_preparing;
+           fsm->is_preparing || store_is_being_cloned(fsm->store);
 }
 
 bool fsm_is_flushed(const struct fsm *fsm)
 {
     return store_flushed(fsm->store).applied_index == store_applied(fsm->store).applied_index;
+}
+
+bool fsm_is_flushed_or_held(const struct fsm *fsm)
+{
+    return fsm_is_flushed(fsm) || store_has_flushed_split(fsm->store);
 }
 
 void fsm_apply(struct fsm *fsm, struct entry *entry, uint64_t now_ms)
@@ -62,6 +67,8 @@ static void end_preparation(struct job *job)
 
 bool fsm_prepare_entry(struct fsm *fsm, struct entry *entry, struct worker *worker)
 {
+    if (!store_may_apply(fsm->store, entry))
+        return false;
     if (fsm->is_preparing || worker_is_full(worker))
         return !fsm->is_preparing;
     struct job *job = store_prepare_large_entry(fsm->store, entry);

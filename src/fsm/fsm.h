@@ -40,12 +40,14 @@ MUST_USE enum store_err fsm_open(struct fsm *fsm, const struct store_options *op
                                  struct buf *error);
 void fsm_close(struct fsm *fsm); /* blocks; REQUIRES: no job is in progress */
 
-/* Applies the next committed entry. REQUIRES: its index is the applied index + 1. */
+/* Applies the next committed entry. REQUIRES: its index is the applied index + 1, and
+ * store_may_apply is true, as it is after fsm_prepare_entry has returned true. */
 void fsm_apply(struct fsm *fsm, struct entry *entry, uint64_t now_ms);
 
 /* Returns true if the next committed entry can be applied now. If the entry is large, submits a job
  * to the worker and returns false. If the queue of the worker is full, the entry is applied
- * without preparation. */
+ * without preparation. After a split entry, also returns false until fsm_submit_due_jobs has frozen
+ * the rows (store_may_apply). */
 MUST_USE bool fsm_prepare_entry(struct fsm *fsm, struct entry *entry, struct worker *worker);
 
 struct fsm_flush_policy {
@@ -93,3 +95,6 @@ struct bytes fsm_take_flush_error(struct fsm *fsm);
 
 bool fsm_is_busy(const struct fsm *fsm);    /* true while a job of this shard is in progress */
 bool fsm_is_flushed(const struct fsm *fsm); /* true if every applied entry is in LevelDB */
+/* True if no applied entry can be flushed any more: all are in LevelDB, or the others wait for the
+ * release of a split. A stopping node waits for this, and must not release the split. */
+bool fsm_is_flushed_or_held(const struct fsm *fsm);

@@ -32,6 +32,8 @@ static void encode(struct buf *out, const struct row_key *key, struct bytes inpu
     case ROW_KIND_SWEEP:
         if (key->sweep == ROW_SWEEP_OBJECT)
             row_key_append_sweep_object(out, key->object);
+        else if (key->sweep == ROW_SWEEP_FOREIGN)
+            row_key_append_sweep_foreign(out, key->kept);
         else
             row_key_append_sweep_keyspace(out, key->ksid);
         return;

@@ -562,6 +562,41 @@ static enum kv_err op_iterator_err(const struct kv_iterator *iterator, struct bu
     return iterator->err == KV_OK ? KV_OK : fail(error, iterator->err, "a read failed");
 }
 
+static void copy_records(struct database *to, const struct database *from)
+{
+    uint64_t found = from->cached != 0 ? from->cached : from->durable;
+    to->records = mem_alloc((from->count + 1) * sizeof(*to->records));
+    to->capacity = from->count + 1;
+    for (size_t i = 0; i < from->count; i++) {
+        const struct version *version = version_as_of(from->records[i], found);
+        if (version == NULL)
+            continue;
+        struct row row = {.op = ROW_PUT,
+                          .key = key_of(from->records[i]),
+                          .value = bytes_of(version->value, version->size)};
+        put_version(to, &row); /* rows arrive in key order, so each is appended */
+    }
+}
+
+/* The clone exists only as long as its file CURRENT, whose name is not synced here. */
+static enum kv_err op_clone(struct kv *kv, const char *path, struct buf *error)
+{
+    struct memory_kv *self = kv_of(kv);
+    struct memory_env *env = self->env;
+    if (self->database == NULL || power_is_off(env))
+        return fail(error, KV_IO, "the power is off");
+    bool full = strikes(env, KV_MEMORY_FAULT_WRITE_FULL);
+    if (full || strikes(env, KV_MEMORY_FAULT_WRITE_IO))
+        return fail(error, full ? KV_FULL : KV_IO, "cloning failed");
+    if (env->disk != NULL && disk_make_dir(env->disk, path) != DISK_OK)
+        return fail(error, KV_IO, "creating the directory failed");
+    ASSERT(database_find(env, path) == NULL);
+    struct database *clone = database_new(env, path);
+    clone->is_damaged = self->database->is_damaged;
+    copy_records(clone, self->database);
+    return replace_current(env, clone) ? KV_OK : fail(error, KV_IO, "writing CURRENT failed");
+}
+
 static void op_push_out(struct kv *kv)
 {
     (void)kv; /* this store has no log that could be moved to tables */
@@ -606,6 +641,7 @@ static const struct kv_ops memory_kv_ops = {
     .value_size = op_value_size,
     .next = op_next,
     .iterator_err = op_iterator_err,
+    .clone = op_clone,
     .write_memtable = op_push_out,
     .reclaim = op_reclaim,
     .reclaim_values = op_reclaim_values,
@@ -685,22 +721,6 @@ void kv_memory_free(struct kv_env *base)
     while (!list_is_empty(&env->databases))
         database_free(CONTAINER_OF(env->databases.next, struct database, node));
     mem_free(env);
-}
-
-static void copy_records(struct database *to, const struct database *from)
-{
-    uint64_t found = from->cached != 0 ? from->cached : from->durable;
-    to->records = mem_alloc((from->count + 1) * sizeof(*to->records));
-    to->capacity = from->count + 1;
-    for (size_t i = 0; i < from->count; i++) {
-        const struct version *version = version_as_of(from->records[i], found);
-        if (version == NULL)
-            continue;
-        struct row row = {.op = ROW_PUT,
-                          .key = key_of(from->records[i]),
-                          .value = bytes_of(version->value, version->size)};
-        put_version(to, &row); /* rows arrive in key order, so each is appended */
-    }
 }
 
 struct kv_env *kv_memory_copy(const struct kv_env *base)

@@ -5,6 +5,8 @@
  * is opened again. LevelDB behaves in the same way, so a store must reopen the database after an
  * error (L2).
  *
+ * A clone has the rows that the next process would find. The faults of writes fail it, too.
+ *
  * Only one thread may use the database at a time. A write invalidates iterators, but not
  * snapshots. */
 #pragma once

@@ -89,7 +89,7 @@ void row_key_append_request(struct buf *out, uint64_t origin, uint64_t incarnati
 
 static void append_sweep(struct buf *out, enum row_sweep sweep, uint64_t id)
 {
-    ASSERT(sweep == ROW_SWEEP_OBJECT || sweep == ROW_SWEEP_KEYSPACE);
+    ASSERT(sweep >= ROW_SWEEP_OBJECT && sweep <= ROW_SWEEP_FOREIGN);
     uint8_t *at = append_kind(out, ROW_KIND_SWEEP, 9);
     at[0] = (uint8_t)sweep;
     put_be64(at + 1, id);
@@ -103,6 +103,17 @@ void row_key_append_sweep_object(struct buf *out, uint64_t object)
 void row_key_append_sweep_keyspace(struct buf *out, uint32_t ksid)
 {
     append_sweep(out, ROW_SWEEP_KEYSPACE, ksid);
+}
+
+static bool is_valid_range(struct slot_range range)
+{
+    return range.first <= range.last && range.last < ROW_KEY_SLOTS;
+}
+
+void row_key_append_sweep_foreign(struct buf *out, struct slot_range kept)
+{
+    ASSERT(is_valid_range(kept));
+    append_sweep(out, ROW_SWEEP_FOREIGN, (uint64_t)kept.first << 16 | kept.last);
 }
 
 void row_key_append_keyspace(struct buf *out, uint32_t ksid)
@@ -190,6 +201,11 @@ static void read_sweep(struct reader *reader, struct row_key *out)
         out->sweep = ROW_SWEEP_KEYSPACE;
         out->ksid = (uint32_t)id;
         reader->ok = reader->ok && id <= UINT32_MAX;
+        return;
+    case ROW_SWEEP_FOREIGN:
+        out->sweep = ROW_SWEEP_FOREIGN;
+        out->kept = (struct slot_range){.first = (uint16_t)(id >> 16), .last = (uint16_t)id};
+        reader->ok = reader->ok && id <= UINT32_MAX && is_valid_range(out->kept);
         return;
     default:
         reader->ok = false;

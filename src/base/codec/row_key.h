@@ -6,6 +6,7 @@
  * field, because the bytes come from peers or from LevelDB (L11). */
 #pragma once
 
+#include "base/codec/split_rows.h"
 #include "base/util/assert.h"
 #include "base/util/buf.h"
 
@@ -53,8 +54,9 @@ static inline bool row_ksid_is_naming(uint32_t ksid)
     return ksid >= ROW_NAMING_KSID && ksid - ROW_NAMING_KSID < ROW_NAMING_DATABASES;
 }
 
-/* A G row names garbage: the elements of one deleted big value, or all rows of one keyspace. */
-enum row_sweep { ROW_SWEEP_OBJECT = 1, ROW_SWEEP_KEYSPACE = 2 };
+/* A G row names garbage: the elements of one deleted big value, all rows of one keyspace, or the
+ * keys outside of a range of slots. */
+enum row_sweep { ROW_SWEEP_OBJECT = 1, ROW_SWEEP_KEYSPACE = 2, ROW_SWEEP_FOREIGN = 3 };
 
 /* A decoded row key. Only the fields of its kind are set; the others are 0. */
 struct row_key {
@@ -70,7 +72,8 @@ struct row_key {
     uint64_t origin;
     uint64_t incarnation;
     uint64_t number;
-    enum row_sweep sweep; /* in G rows: what the row names */
+    enum row_sweep sweep;   /* in G rows: what the row names */
+    struct slot_range kept; /* with ROW_SWEEP_FOREIGN: the slots that are not garbage */
     /* The client's key in K and T rows, the element in E rows, the name in M rows. Points into the
      * decoded key. */
     struct bytes name;
@@ -85,6 +88,7 @@ void row_key_append_request(struct buf *out, uint64_t origin, uint64_t incarnati
                             uint64_t number);
 void row_key_append_sweep_object(struct buf *out, uint64_t object);
 void row_key_append_sweep_keyspace(struct buf *out, uint32_t ksid);
+void row_key_append_sweep_foreign(struct buf *out, struct slot_range kept);
 void row_key_append_keyspace(struct buf *out, uint32_t ksid);
 void row_key_append_meta(struct buf *out, struct bytes name);
 

@@ -139,6 +139,22 @@ enum kv_err blob_files_create(struct blob_files *files, struct blob_file **out, 
     return KV_OK;
 }
 
+enum kv_err blob_files_clone(const struct blob_files *files, const char *dir, struct buf *error)
+{
+    struct buf from = {0}, to = {0};
+    enum disk_err err = DISK_OK;
+    for (size_t i = 0; err == DISK_OK && i < files->count; i++) {
+        const struct blob_file *file = &files->files[i];
+        if (file->retired_at == 0 && file->size > 0)
+            err = disk_link_or_copy_file(files->disk,
+                                         make_numbered_path(&from, files->dir, file->number),
+                                         make_numbered_path(&to, dir, file->number));
+    }
+    buf_free(&from);
+    buf_free(&to);
+    return blob_files_report(files, err, "clone", error);
+}
+
 /* Returns the position of the first file whose number is not lower. */
 static size_t find_position(const struct blob_files *files, uint32_t number)
 {

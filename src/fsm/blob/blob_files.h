@@ -58,6 +58,10 @@ enum kv_err blob_files_retire_leftovers(struct blob_files *files, struct buf *er
 /* Creates the next file. Its name is not durable yet. */
 enum kv_err blob_files_create(struct blob_files *files, struct blob_file **out, struct buf *error);
 
+/* Gives the directory `dir` a hard link to each file that has a V row, or else a copy. The names
+ * are not synced. REQUIRES: as for blob_files_find. */
+enum kv_err blob_files_clone(const struct blob_files *files, const char *dir, struct buf *error);
+
 /* Returns the file with this number, in use or retired, or NULL. The pointer is valid until a file
  * is created or deleted. REQUIRES: the caller is the thread that changes the files. */
 struct blob_file *blob_files_find(struct blob_files *files, uint32_t number);

@@ -2,6 +2,9 @@
  * them before LevelDB gets the batch with the pointers. And only the newest file grows, after the
  * last byte that a V row of LevelDB covers, so the values of a failed batch are overwritten.
  *
+ * A file that another database shares (op_clone) never changes. Its link count shows this, so no
+ * record of the clone has to survive a crash.
+ *
  * The V rows say which files exist and how long they are. They are in the same batches as the
  * pointers, so they always match them. Readers of this database never see V rows. */
 #include "fsm/blob/kv_values.h"
@@ -136,15 +139,26 @@ static void create_file(struct values_batch *batch)
     batch->file->deleted_at = self->reclaim.deleted;
 }
 
-/* Chooses the file for the values of the batch: the newest one, unless it is full or its values
- * are being moved. */
+/* Returns the newest file, or NULL if it is full, its values are being moved, or it is shared. */
+static struct blob_file *find_growing_file(struct values_batch *batch)
+{
+    struct values_kv *self = batch->owner;
+    struct blob_file *file = blob_files_last(&self->files);
+    if (file == NULL || file->size >= file_size_limit(self) || file->number == self->reclaim.file)
+        return NULL;
+    uint64_t link_count = 0;
+    enum disk_err err = file->handle->ops->link_count(file->handle, &link_count);
+    batch->err = blob_files_report(&self->files, err, "examine", &batch->error);
+    return err == DISK_OK && link_count <= 1 ? file : NULL;
+}
+
+/* Chooses the file for the values of the batch. After an error the batch has no file, so cut_values
+ * cannot truncate a shared one. */
 static void begin_values(struct values_batch *batch)
 {
     ASSERT(batch->file == NULL && batch->err == KV_OK);
-    struct blob_files *files = &batch->owner->files;
-    batch->file = blob_files_last(files);
-    if (batch->file == NULL || batch->file->size >= file_size_limit(batch->owner) ||
-        batch->file->number == batch->owner->reclaim.file)
+    batch->file = find_growing_file(batch);
+    if (batch->file == NULL && batch->err == KV_OK)
         create_file(batch);
     if (batch->err != KV_OK)
         return;
@@ -591,6 +605,16 @@ static enum kv_err op_iterator_err(const struct kv_iterator *base, struct buf *e
 
 /* ---- maintenance ---- */
 
+/* After a failed write, the files may have a batch that the readers of this database lack. */
+static enum kv_err op_clone(struct kv *kv, const char *path, struct buf *error)
+{
+    struct values_kv *self = kv_of(kv);
+    if (self->write_err != KV_OK)
+        return report_earlier_failure(self, error);
+    enum kv_err err = self->inner->ops->clone(self->inner, path, error);
+    return err == KV_OK ? blob_files_clone(&self->files, path, error) : err;
+}
+
 static void op_write_memtable(struct kv *kv)
 {
     kv_of(kv)->inner->ops->write_memtable(kv_of(kv)->inner);
@@ -671,6 +695,7 @@ static const struct kv_ops values_kv_ops = {
     .value_size = op_value_size,
     .next = op_next,
     .iterator_err = op_iterator_err,
+    .clone = op_clone,
     .write_memtable = op_write_memtable,
     .open_tables = op_open_tables,
     .reclaim = op_reclaim,

@@ -155,6 +155,14 @@ struct kv_ops {
     void (*next)(struct kv_iterator *iterator);
     enum kv_err (*iterator_err)(const struct kv_iterator *iterator, struct buf *error);
 
+    /* Creates a database with the same rows in the directory `path`, which must be empty or
+     * missing. Both databases share the files that never change, so the time depends only on their
+     * number, unless the file system has no hard links. Damaged rows are damaged in both. The new
+     * database is durable after it was opened, and `path` was synced. An error does not affect this
+     * database; the caller then destroys the new one. May be NULL. REQUIRES: as for
+     * reclaim_values. */
+    enum kv_err (*clone)(struct kv *kv, const char *path, struct buf *error);
+
     /* Makes the database write the rows that it has in memory to a sorted file, so that the next
      * open replays little. */
     void (*write_memtable)(struct kv *kv);

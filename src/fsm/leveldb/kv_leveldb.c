@@ -21,6 +21,7 @@
 #include "base/os/worker.h"
 #include "base/util/mem.h"
 #include "fsm/leveldb/kv_overlay.h"
+#include "fsm/leveldb/leveldb_clone.h"
 #include "fsm/leveldb/leveldb_log.h"
 #include "fsm/leveldb/leveldb_vacuum.h"
 #include "fsm/leveldb/leveldb_manifest.h"
@@ -338,6 +339,20 @@ static enum kv_err op_iterator_err(const struct kv_iterator *iterator, struct bu
     return convert_error(text, iterator->owner->path, error);
 }
 
+/* The clone needs the secret, because the batches in its logs are marked with it. */
+static enum kv_err op_clone(struct kv *kv, const char *path, struct buf *error)
+{
+    const struct leveldb_kv *self = kv_of(kv);
+    char *secret_path = path_new(path, SECRET_FILE);
+    enum disk_err err = disk_make_dir(self->disk, path);
+    if (err == DISK_OK)
+        err = disk_write_file(self->disk, secret_path,
+                              bytes_of(self->secret.bytes, sizeof(self->secret.bytes)));
+    mem_free(secret_path);
+    return err == DISK_OK ? leveldb_clone_files(self->disk, self->path, path, error)
+                          : leveldb_clone_report(err, path, error);
+}
+
 /* Makes LevelDB write its memtable to a table, which is the first step of every compaction. No
  * other table is rewritten, because the range to compact contains no rows: all row keys begin with
  * letters. */
@@ -488,6 +503,7 @@ static const struct kv_ops leveldb_kv_ops = {
     .value_size = op_value_size,
     .next = op_next,
     .iterator_err = op_iterator_err,
+    .clone = op_clone,
     .write_memtable = op_write_memtable,
     .open_tables = op_open_tables,
     .reclaim = op_reclaim,
@@ -613,7 +629,7 @@ static enum kv_err open_one_database(struct kv_env *env, const char *path,
 static const char *make_overlay_path(struct buf *out, const char *base, const char *suffix)
 {
     buf_clear(out);
-    buf_printf(out, "%s/overlay%s", base, suffix);
+    buf_printf(out, "%s/" KV_OVERLAY_DIR "%s", base, suffix);
     buf_append_u8(out, 0);
     return (const char *)out->data;
 }

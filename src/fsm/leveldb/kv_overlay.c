@@ -1,6 +1,7 @@
 /* The base never changes, so a snapshot of the overlay is a snapshot of both databases. */
 #include "fsm/leveldb/kv_overlay.h"
 
+#include "base/os/path.h"
 #include "base/util/assert.h"
 #include "base/util/mem.h"
 
@@ -219,6 +220,17 @@ static enum kv_err op_iterator_err(const struct kv_iterator *outer, struct buf *
 
 /* ---- maintenance ---- */
 
+static enum kv_err op_clone(struct kv *kv, const char *path, struct buf *error)
+{
+    struct overlay_kv *self = kv_of(kv);
+    char *overlay_path = path_new(path, KV_OVERLAY_DIR);
+    enum kv_err err = self->base->ops->clone(self->base, path, error);
+    if (err == KV_OK)
+        err = self->overlay->ops->clone(self->overlay, overlay_path, error);
+    mem_free(overlay_path);
+    return err;
+}
+
 static void op_write_memtable(struct kv *kv)
 {
     kv_of(kv)->overlay->ops->write_memtable(kv_of(kv)->overlay);
@@ -274,6 +286,7 @@ static const struct kv_ops overlay_kv_ops = {
     .value_size = op_value_size,
     .next = op_next,
     .iterator_err = op_iterator_err,
+    .clone = op_clone,
     .write_memtable = op_write_memtable,
     .reclaim = op_reclaim,
     .reclaim_values = op_reclaim_values,

@@ -9,5 +9,7 @@
 
 #include "fsm/leveldb/kv.h"
 
+#define KV_OVERLAY_DIR "overlay" /* in the directory of the base */
+
 /* Returns the combined database. Takes both databases, and closes them when it is closed. */
 struct kv *kv_overlay_new(struct kv *base, struct kv *overlay);

@@ -244,6 +244,21 @@ static uint64_t number_of_log(const char *name)
     return is_numbered(name, ".log") ? strtoull(name, NULL, 10) : 0;
 }
 
+bool leveldb_manifest_list_needed_files(struct bytes content, const struct buf *names,
+                                        struct buf *needed)
+{
+    struct replay replay = begin_replay(names);
+    bool is_valid = replay_all_changes(&replay, content) && has_all_files(&replay);
+    for (size_t i = 0; is_valid && i < replay.names.size / sizeof(char *); i++) {
+        const char *name = ((const char **)replay.names.data)[i];
+        bool is_needed_log = is_numbered(name, ".log") && number_of_log(name) >= replay.log_number;
+        if (replay.tables[i] == TABLE_ADDED || is_needed_log)
+            buf_append(needed, bytes_of(name, strlen(name) + 1));
+    }
+    end_replay(&replay);
+    return is_valid;
+}
+
 /* The logs in a directory, compared with the oldest one that the MANIFEST needs. */
 struct logs {
     bool has_earlier;

@@ -39,6 +39,12 @@ MUST_USE bool leveldb_manifest_check_logs(struct disk *disk, const char *dir, st
 
 bool leveldb_is_table_name(const char *name);
 
+/* Appends the names of the tables and logs that the MANIFEST needs to `needed`, in the form of
+ * `names`. Returns false if the MANIFEST has an invalid record, or needs a file that `names`
+ * lacks. */
+MUST_USE bool leveldb_manifest_list_needed_files(struct bytes content, const struct buf *names,
+                                                 struct buf *needed);
+
 /* An *orphan* is a table that the MANIFEST does not need. A compaction is writing it, or has
  * failed, or has replaced it while a reader used it; after an error, LevelDB deletes no file any
  * more.

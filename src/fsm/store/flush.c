@@ -23,15 +23,15 @@ static void add_row(const struct kv_ops *ops, struct kv_batch *batch, const stru
         ops->batch_put(batch, row->key, row->value);
 }
 
-/* Returns the number of added rows. */
+/* Returns the number of added rows. `buffer` has the entry of the rows; NULL: they are in none. */
 static size_t add_encoded_rows(const struct kv_ops *ops, struct kv_batch *batch, struct bytes rest,
-                               bool is_from_log)
+                               const struct row_buffer *buffer)
 {
     struct row row;
     enum rows_err err;
     size_t count = 0;
     while ((err = rows_next(&rest, &row)) == ROWS_OK) {
-        if (is_from_log && !row_buffer_takes_row(&row))
+        if (buffer != NULL && !row_buffer_takes_row(&row, buffer->shard))
             continue;
         count++;
         add_row(ops, batch, &row);
@@ -45,7 +45,7 @@ static size_t add_rows_of_entries(const struct kv_ops *ops, struct kv_batch *bat
 {
     size_t count = 0;
     for (size_t i = 0; i < buffer->entry_count; i++)
-        count += add_encoded_rows(ops, batch, entry_rows(buffer->entries[i]), true);
+        count += add_encoded_rows(ops, batch, entry_rows(buffer->entries[i]), buffer);
     return count;
 }
 
@@ -110,8 +110,8 @@ static void run_flush_job(struct job *job)
     struct kv_batch *batch = ops->batch_new(flush->kv);
     /* The edits of the sweep come first: if an entry of the same flush writes one of the deleted
      * rows again, the row of the entry must remain. */
-    (void)add_encoded_rows(ops, batch, buf_bytes(&frozen->edits), false);
-    (void)add_encoded_rows(ops, batch, buf_bytes(&frozen->receipt_rows), false);
+    (void)add_encoded_rows(ops, batch, buf_bytes(&frozen->edits), NULL);
+    (void)add_encoded_rows(ops, batch, buf_bytes(&frozen->receipt_rows), NULL);
     frozen->values_size = 0;
     flush->row_count = frozen->rows != NULL ? add_rows(ops, batch, frozen)
                                             : add_rows_of_entries(ops, batch, frozen->buffer);
@@ -133,13 +133,15 @@ static bool may_flush(const struct store *store)
     ASSERT(!store->flush_under_way || store->frozen.buffer != NULL);
     return !store->flush_under_way && store->preparation.entry == NULL &&
            store->phase == STORE_PHASE_OPEN && store->hold == STORE_HOLD_NONE &&
-           !store->lacks_room && store->now_ms >= store->flush_at_ms;
+           !store->lacks_room && store->now_ms >= store->flush_at_ms &&
+           !store_has_flushed_split(store) && !store_is_being_cloned(store);
 }
 
 bool store_flush_is_due(const struct store *store, size_t bytes_max)
 {
-    return may_flush(store) && (store->is_doubted || store->frozen.buffer != NULL ||
-                                has_sweep_edits(store) || store->active->payload_size >= bytes_max);
+    return may_flush(store) &&
+           (store->is_doubted || store->frozen.buffer != NULL || store_holds_split(store) ||
+            has_sweep_edits(store) || store->active->payload_size >= bytes_max);
 }
 
 /* Moves the edits of the sweep into the flush. The two buffers are swapped, so that no new one is
@@ -164,7 +166,8 @@ static void freeze_active_buffer(struct store *store)
     ASSERT(frozen->buffer == NULL && frozen->edit_count == 0 && frozen->edits.size == 0);
     frozen->buffer = store->active;
     frozen->rows = row_buffer_is_indexed(frozen->buffer) ? frozen->buffer->rows : NULL;
-    store->active = row_buffer_new();
+    store->active = row_buffer_new(store->identity.shard);
+    buf_clear(&store->split.replaced);
     store->active->new_expiry_ms = frozen->buffer->new_expiry_ms;
     meta_copy(&frozen->meta, &store->applied);
     if (!NODE_MUTANT(flushes_lack_receipts))

@@ -9,6 +9,7 @@
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
 #include "base/util/steps.h"
+#include "fsm/store/clone.h"
 #include "fsm/store/store_state.h"
 
 /* A batch is written when it has this many bytes of rows. Each batch is synced, which costs one
@@ -16,7 +17,10 @@
  * But its documentation does not promise this, so an import does not rely on it (L2). */
 enum { BATCH_SIZE = 1024 * 1024 };
 
-enum import_step { STEP_BEGIN, STEP_WRITE, STEP_FINISH, STEP_ABANDON, STEP_DELETE_OLD };
+/* A clone may need an overlay for its database, and another one for its overlay. */
+enum { CLONE_REOPENS_MAX = 2 };
+
+enum import_step { STEP_BEGIN, STEP_CLONE, STEP_WRITE, STEP_FINISH, STEP_ABANDON, STEP_DELETE_OLD };
 
 /* The data of an import. The store worker's job owns this struct while the import is busy. */
 struct store_import_target {
@@ -42,12 +46,23 @@ struct store_import_target {
     uint64_t bytes_taken;
     struct meta meta;
     struct receipts *receipts; /* of the new generation; after the adoption, of the old one */
+    struct split_state split;  /* the same */
     bool may_be_current;       /* publishing has begun, so CURRENT may name the new generation */
+
+    struct clone_origin origin;
+    struct store *parent; /* during the job of STEP_CLONE; only the event loop uses it */
+    struct kv *parent_kv;
+    struct buf edits; /* of a clone, for its last batch */
 };
+
+static bool is_clone(const struct store_import_target *target)
+{
+    return target->origin.index != 0;
+}
 
 /* ---- on the store worker ---- */
 
-static void create_generation(struct store_import *import)
+static void create_directory(struct store_import *import)
 {
     ASSERT(import->target->kv == NULL && import->target->name[0] == 0);
     struct store_import_target *target = import->target;
@@ -57,11 +72,47 @@ static void create_generation(struct store_import *import)
         return;
     ASSERT(strcmp(target->name, target->old_name) != 0);
     generation_append_path(&target->dir, target->name, &target->path);
+}
+
+static void create_generation(struct store_import *import)
+{
+    struct store_import_target *target = import->target;
+    create_directory(import);
+    if (import->err != STORE_OK)
+        return;
     struct kv_env *env = target->dir.env;
     import->err = store_err_from_kv(env->ops->open(
         env, (const char *)target->path.data, &target->kv_options, &target->kv, &import->error));
     if (import->err == STORE_OK)
         target->batch = target->kv->ops->batch_new(target->kv);
+}
+
+static void open_clone(struct store_import *import)
+{
+    struct store_import_target *target = import->target;
+    ASSERT(target->kv == NULL && !target->kv_options.create);
+    buf_clear(&import->error);
+    import->err = store_open_database(&target->dir, (const char *)target->path.data,
+                                      &target->kv_options, &target->kv, &import->error);
+    if (import->err != STORE_OK)
+        return;
+    buf_clear(&import->error); /* drops a note */
+    target->batch = target->kv->ops->batch_new(target->kv);
+}
+
+static void clone_generation(struct store_import *import)
+{
+    struct store_import_target *target = import->target;
+    create_directory(import);
+    const char *path = (const char *)target->path.data;
+    struct kv *parent = target->parent_kv;
+    if (import->err == STORE_OK)
+        import->err = store_err_from_kv(parent->ops->clone(parent, path, &import->error));
+    if (import->err == STORE_OK)
+        open_clone(import);
+    if (import->err == STORE_OK)
+        import->err = clone_find_edits(target->kv, path, &target->origin, &target->edits,
+                                       &import->meta_rows, &import->error);
 }
 
 /* Returns what is wrong with a received row, or NULL. Rows from a peer must be checked (L11). If
@@ -142,33 +193,6 @@ static void write_chunk(struct store_import *import)
         write_batch(import);
 }
 
-/* Writes the last batch with the M rows and publishes the new generation. All batches are synced,
- * so the generation is complete before CURRENT names it. LevelDB also writes its memory to a table
- * first, so that neither the adoption nor the next start replays a log. */
-static void publish_generation(struct store_import *import)
-{
-    ASSERT(!import->target->may_be_current);
-    struct store_import_target *target = import->target;
-    ASSERT(target->batch != NULL && target->name[0] != 0);
-    meta_put_identity(target->kv, target->batch, &target->identity);
-    target->meta.installed = target->meta.index;
-    meta_put_installed(target->kv, target->batch, target->meta.index);
-    meta_put_position(target->kv, target->batch, &target->meta);
-    if (!NODE_MUTANT(install_before_rows))
-        DURABLE_STEP_VOID(install_completed, write_batch(import));
-    if (import->err == STORE_OK && !NODE_MUTANT(installs_lack_receipts))
-        import->err = store_read_receipts(target->kv, (const char *)target->path.data,
-                                          target->receipts, &import->error);
-    if (import->err != STORE_OK)
-        return;
-    DURABLE_STEP_VOID(install_pushed_out, target->kv->ops->write_memtable(target->kv));
-    target->may_be_current = true;
-    import->err = DURABLE_STEP(install_published,
-                               generation_publish(&target->dir, target->name, &import->error));
-    if (import->err == STORE_OK && NODE_MUTANT(install_before_rows))
-        write_batch(import);
-}
-
 /* Closes both generations. The batch belongs to the new one, so it is freed first. */
 static void close_generations(struct store_import_target *target)
 {
@@ -182,6 +206,64 @@ static void close_generations(struct store_import_target *target)
     target->batch = NULL;
     target->kv = NULL;
     target->old_kv = NULL;
+}
+
+static void write_last_rows(struct store_import *import)
+{
+    struct store_import_target *target = import->target;
+    struct row row;
+    for (struct bytes rest = buf_bytes(&target->edits); rows_next(&rest, &row) == ROWS_OK;) {
+        if (row.op == ROW_DELETE)
+            target->kv->ops->batch_delete(target->batch, row.key);
+        else
+            target->kv->ops->batch_put(target->batch, row.key, row.value);
+    }
+    meta_put_identity(target->kv, target->batch, &target->identity);
+    meta_put_installed(target->kv, target->batch, target->meta.index);
+    meta_put_position(target->kv, target->batch, &target->meta);
+    write_batch(import);
+}
+
+/* LevelDB refuses the batch of a clone if it has tried to merge a damaged table of the parent. The
+ * next opening then finds an overlay (fsm/leveldb/kv_overlay.h). */
+static void write_last_batch(struct store_import *import)
+{
+    int reopens_left = is_clone(import->target) ? CLONE_REOPENS_MAX : 0;
+    write_last_rows(import);
+    for (; import->err == STORE_DAMAGED && reopens_left > 0; reopens_left--) {
+        close_generations(import->target);
+        open_clone(import);
+        if (import->err == STORE_OK)
+            write_last_rows(import);
+    }
+}
+
+/* Writes the last batch with the M rows and publishes the new generation. All batches are synced,
+ * so the generation is complete before CURRENT names it. LevelDB also writes its memory to a table
+ * first, so that neither the adoption nor the next start replays a log. The log of a clone has only
+ * this batch, and writing the table would wait for the compaction in progress. */
+static void publish_generation(struct store_import *import)
+{
+    ASSERT(!import->target->may_be_current);
+    struct store_import_target *target = import->target;
+    ASSERT(target->batch != NULL && target->name[0] != 0);
+    const char *path = (const char *)target->path.data;
+    target->meta.installed = target->meta.index;
+    if (!NODE_MUTANT(install_before_rows))
+        DURABLE_STEP_VOID(install_completed, write_last_batch(import));
+    if (import->err == STORE_OK && !NODE_MUTANT(installs_lack_receipts))
+        import->err = store_read_receipts(target->kv, path, target->receipts, &import->error);
+    if (import->err == STORE_OK)
+        import->err = split_state_read(&target->split, target->kv, path, &import->error);
+    if (import->err != STORE_OK)
+        return;
+    if (!is_clone(target))
+        DURABLE_STEP_VOID(install_pushed_out, target->kv->ops->write_memtable(target->kv));
+    target->may_be_current = true;
+    import->err = DURABLE_STEP(install_published,
+                               generation_publish(&target->dir, target->name, &import->error));
+    if (import->err == STORE_OK && NODE_MUTANT(install_before_rows))
+        write_last_batch(import);
 }
 
 /* Publishes the old generation again. If the old rows were lost, there was no CURRENT before, so
@@ -231,6 +313,9 @@ static void run_import_job(struct job *job)
         if (import->err == STORE_OK)
             write_first_table(import);
         break;
+    case STEP_CLONE:
+        clone_generation(import);
+        break;
     case STEP_WRITE:
         write_chunk(import);
         break;
@@ -260,7 +345,8 @@ static void prepare_job(struct store_import *import, enum import_step step)
     import->target->was_run = false;
 }
 
-void store_import_begin(struct store *store, struct store_import *import)
+static struct store_import_target *new_import_target(struct store *store,
+                                                     struct store_import *import)
 {
     ASSERT(import->state == STORE_IMPORT_IDLE && import->target == NULL);
     ASSERT(store->import == NULL);
@@ -268,21 +354,56 @@ void store_import_begin(struct store *store, struct store_import *import)
     struct store_import_target *target = mem_zero(sizeof(*target));
     target->store = store;
     target->receipts = receipts_new();
+    target->split = split_state_of(store->split.shard, store->split.own.shared_ksid);
     target->dir = store->dir;
     target->kv_options = store->kv_options;
-    target->kv_options.create = true;
     target->identity = store->identity;
     memcpy(target->old_name, store->generation, sizeof(target->old_name));
     store->import = import;
     import->target = target;
     import->rows_taken = 0;
     import->bytes_taken = 0;
+    return target;
+}
+
+void store_import_begin(struct store *store, struct store_import *import)
+{
+    new_import_target(store, import)->kv_options.create = true;
     prepare_job(import, STEP_BEGIN);
+}
+
+/* The job is a user of the parent, so the parent's database is neither closed nor replaced. A
+ * maintenance job that the parent has already submitted runs before it, and changes no row. */
+void store_import_clone(struct store *child, struct store_import *import, struct store *parent,
+                        store_keeps_fn keeps)
+{
+    ASSERT(store_can_clone(parent) && parent->frozen.buffer == NULL);
+    ASSERT(child != parent && child->dir.env == parent->dir.env && import->meta_rows.size == 0);
+    struct store_import_target *target = new_import_target(child, import);
+    target->origin = (struct clone_origin){.parent = parent->identity,
+                                           .index = parent->flushed.index,
+                                           .child = child->identity.shard,
+                                           .keeps = keeps};
+    target->parent = parent;
+    target->parent_kv = parent->kv;
+    parent->users++;
+    parent->clone_count++;
+    prepare_job(import, STEP_CLONE);
+}
+
+static void release_parent(struct store_import_target *target)
+{
+    struct store *parent = target->parent;
+    ASSERT(parent->kv == target->parent_kv && parent->users > 0 && parent->clone_count > 0);
+    parent->users--;
+    parent->clone_count--;
+    target->parent = NULL;
+    target->parent_kv = NULL;
 }
 
 void store_import_write(struct store_import *import, struct bytes rows)
 {
-    ASSERT(import->state == STORE_IMPORT_OPEN);
+    ASSERT(import->state == STORE_IMPORT_OPEN && !is_clone(import->target));
     ASSERT(!import->is_busy); /* a job in progress would read this chunk */
     import->target->chunk = rows;
     prepare_job(import, STEP_WRITE);
@@ -303,6 +424,9 @@ bool store_import_finish(struct store *store, struct store_import *import,
     ASSERT(import->state == STORE_IMPORT_OPEN && !import->is_busy && store->import == import);
     ASSERT(store->hold == STORE_HOLD_NONE);
     if (!may_replace_rows(store, meta->applied_index))
+        return false;
+    /* After a release, the parent may have flushed later entries, which the clone lacks. */
+    if (is_clone(import->target) && meta->applied_index != import->target->origin.index)
         return false;
     struct meta *own = &import->target->meta;
     own->index = meta->applied_index;
@@ -339,6 +463,9 @@ static void free_import_target(struct store_import *import)
     buf_free(&target->last_key);
     meta_free(&target->meta);
     receipts_free(target->receipts);
+    split_state_clear(&target->split);
+    buf_free(&target->edits);
+    buf_free(&import->meta_rows);
     mem_free(target);
     import->target = NULL;
     import->state = STORE_IMPORT_IDLE;
@@ -349,6 +476,7 @@ static void update_state_after_step(struct store *store, struct store_import *im
     ASSERT(!import->is_busy && import->err == STORE_OK);
     switch (import->target->step) {
     case STEP_BEGIN:
+    case STEP_CLONE:
         ASSERT(import->target->batch != NULL); /* the new generation accepts rows */
         import->state = STORE_IMPORT_OPEN;
         break;
@@ -379,6 +507,8 @@ enum store_err store_import_end_job(struct store *store, struct store_import *im
     store->counters.deletions += import->err == STORE_FULL;
     import->is_busy = false;
     target->chunk = (struct bytes){0};
+    if (target->step == STEP_CLONE)
+        release_parent(target);
     if (!target->was_run) {
         import->err = STORE_IO;
         buf_append_string(&import->error, "the job did not run");
@@ -417,6 +547,9 @@ static void switch_generation(struct store *store, struct store_import_target *t
     struct receipts *old_receipts = store->receipts;
     store->receipts = target->receipts;
     target->receipts = old_receipts;
+    struct split_state old_split = store->split;
+    store->split = target->split;
+    target->split = old_split;
 }
 
 bool store_import_adopt(struct store *store, struct store_import *import)
@@ -431,6 +564,7 @@ bool store_import_adopt(struct store *store, struct store_import *import)
     DURABLE_STEP_VOID(install_adopted, switch_generation(store, target));
     store_reset_after_import(store, &target->meta);
     store->hold = STORE_HOLD_NONE;
+    store->has_closed_tables |= is_clone(target) && store->kv->ops->open_tables != NULL;
     store->counters.imports++;
     import->state = STORE_IMPORT_ADOPTED;
     return true;

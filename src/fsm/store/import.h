@@ -8,6 +8,9 @@
  *       |  abandon  v                  v              |
  *       +------ (any of these, or FAILED) <-----------+
  *
+ * The rows of the child of a split come from the store of the parent instead. store_import_clone
+ * then replaces begin and write.
+ *
  * Each step except adopt prepares a job for the store worker. When the job has ended, the caller
  * calls store_import_end_job. A store has one import at a time. All functions run on the event
  * loop.
@@ -53,6 +56,10 @@ struct store_import {
     uint64_t rows_taken;  /* number of received rows */
     uint64_t bytes_taken; /* bytes of the received rows */
 
+    /* After the job of store_import_clone: the M, N, P and R rows of the new generation, as puts in
+     * key order, without the store's own M rows. They are freed when the import becomes idle. */
+    struct buf meta_rows;
+
     /* Only the store uses this field. */
     struct store_import_target *target;
 };
@@ -61,15 +68,29 @@ struct store_import {
  * is idle, and the store has no other import. */
 void store_import_begin(struct store *store, struct store_import *import);
 
+/* Returns whether the child of a split keeps the M row with this key. Any thread may call it. */
+typedef bool (*store_keeps_fn)(struct bytes key);
+
+/* Creates the new generation of `child` as a clone of the rows of `parent` at its split entry
+ * (FORMAT.md, "Splits"). `keeps` decides about each M row except `M slots`, `M split` and the
+ * store's own. The parent stays readable, and its database stays open until store_import_end_job.
+ * The job must run on the one thread that also runs the jobs of the parent. Damage fails the job
+ * only if a read of the range from the M rows to the S rows meets it, or if the parent could not be
+ * opened again either. REQUIRES: as for store_import_begin; store_can_clone(parent); both stores
+ * have the same kv_env. */
+void store_import_clone(struct store *child, struct store_import *import, struct store *parent,
+                        store_keeps_fn keeps);
+
 /* Writes the next chunk of complete rows (base/codec/rows.h). `rows` must remain valid until
  * store_import_end_job. If a row is invalid, the import fails with STORE_DAMAGED. REQUIRES: the
- * state is OPEN, and the import is not busy. */
+ * state is OPEN, and the import is neither busy nor a clone. */
 void store_import_write(struct store_import *import, struct bytes rows);
 
 /* Makes all rows durable and publishes the new generation. Call this after the last chunk. meta is
  * the log position of the rows; it is copied. Returns false, without any change, if the store has
- * already applied that index and its rows are not lost. The caller must then abandon the import.
- * REQUIRES: the state is OPEN, and the import is not busy. */
+ * already applied that index and its rows are not lost, or if the rows are a clone at another
+ * index. The caller must then abandon the import. REQUIRES: the state is OPEN, and the import is
+ * not busy. */
 MUST_USE bool store_import_finish(struct store *store, struct store_import *import,
                                   const struct store_meta *meta);
 

@@ -70,7 +70,8 @@ static void run_prepare_job(struct job *job)
     struct tree_item item;
     while (tree_next(&cursor, &item))
         tree_put(preparation->rows, item);
-    row_buffer_collect_rows(preparation->rows, preparation->entry, &preparation->counts);
+    row_buffer_collect_rows(preparation->rows, preparation->entry, preparation->shard,
+                            &preparation->counts);
 }
 
 struct job *store_prepare_large_entry(struct store *store, struct entry *entry)
@@ -85,6 +86,7 @@ struct job *store_prepare_large_entry(struct store *store, struct entry *entry)
         .entry = entry_retain(entry),
         .base = row_buffer_index(store->active),
         .rows = tree_new(),
+        .shard = store->identity.shard,
         .is_running = true,
     };
     return &preparation->job;

@@ -4,7 +4,7 @@
  *
  * The event loop records the positions of the buffered rows and takes a LevelDB snapshot. Both
  * steps are cheap. A reader thread then merges the three layers and copies the rows, while the
- * event loop continues to apply and flush. */
+ * event loop continues to apply and flush. Each layer skips its foreign rows before the merge. */
 #include "base/codec/row_key.h"
 #include "base/codec/rows.h"
 #include "base/util/mem.h"
@@ -13,6 +13,10 @@
 /* A read of a known number of rows takes this many buffered deletes in addition, so that it seldom
  * has to be continued. */
 enum { EXTRA_DELETES_MAX = 1024 };
+
+/* A read ends early after this many steps and seeks over the foreign rows of one layer. The K rows
+ * of a keyspace need at most two. */
+enum { FOREIGN_SKIPS_MAX = 4096 };
 
 /* A buffered row. Its bytes are not copied: they stay in an entry that the row buffer retains. */
 struct buffered_row {
@@ -36,6 +40,7 @@ struct layer {
 struct store_read_source {
     struct kv *kv;
     struct kv_snapshot *snapshot;
+    struct own_slots own;
     struct layer layers[2]; /* layers[0] is the newer one; a read of single keys uses only that */
 };
 
@@ -48,23 +53,46 @@ static void add_row(struct layer *layer, struct buffered_row row)
     layer->rows[layer->count++] = row;
 }
 
+static bool is_before_bound(struct bytes key, struct bytes bound)
+{
+    return bound.size == 0 || bytes_compare(key, bound) < 0;
+}
+
+/* Returns whether a foreign row may be skipped, and counts it. T rows are also skipped after the
+ * range, because expiry would wake up for the key in store_read.following. */
+static bool count_skip(struct bytes key, struct bytes to, size_t *skip_count)
+{
+    if (*skip_count == FOREIGN_SKIPS_MAX || (own_slots_is_in_run(key) && !is_before_bound(key, to)))
+        return false;
+    (*skip_count)++;
+    return true;
+}
+
 /* Adds the buffered rows of the range to the layer, but not more rows than the result can have. So
  * the work of the event loop thread is limited, however many rows are buffered. */
-static void add_buffered_rows_of_range(struct layer *layer, const struct store_read *read)
+static void add_buffered_rows_of_range(struct layer *layer, const struct store_read *read,
+                                       const struct own_slots *own)
 {
     ASSERT(layer->buffer != NULL && layer->count == 0);
     const struct tree *rows = row_buffer_index(layer->buffer);
     struct tree_cursor cursor =
         read->from.size == 0 ? tree_first(rows) : tree_seek(rows, read->from);
     struct tree_item item;
-    size_t size = 0;
+    uint8_t space[OWN_SLOTS_SEEK_SIZE];
+    size_t size = 0, skip_count = 0;
     size_t count_max = read->rows_max;
     while (tree_next(&cursor, &item)) {
+        bool is_foreign = own_slots_is_foreign(own, item.key);
+        if (is_foreign && count_skip(item.key, read->to, &skip_count)) {
+            if (own_slots_is_in_run(item.key))
+                cursor = tree_seek(rows, own_slots_end_of_run(own, item.key, space));
+            continue;
+        }
         if (read->to.size > 0 && bytes_compare(item.key, read->to) >= 0) {
             layer->following = item.key;
             return;
         }
-        if (layer->count == count_max || size >= read->bytes_max) {
+        if (layer->count == count_max || size >= read->bytes_max || is_foreign) {
             layer->bound = item.key;
             return;
         }
@@ -102,6 +130,7 @@ static struct store_read_source *record_read_source(struct store *store,
 {
     struct store_read_source *source = mem_zero(sizeof(*source));
     source->kv = store->kv;
+    source->own = store->split.own;
     retain_buffer(&source->layers[0], store->active);
     retain_buffer(&source->layers[1], store->frozen.buffer);
     if (read->keys != NULL) {
@@ -109,7 +138,7 @@ static struct store_read_source *record_read_source(struct store *store,
     } else {
         for (size_t i = 0; i < COUNT_OF(source->layers); i++) {
             if (source->layers[i].buffer != NULL)
-                add_buffered_rows_of_range(&source->layers[i], read);
+                add_buffered_rows_of_range(&source->layers[i], read, &source->own);
         }
     }
     source->snapshot = store->kv->ops->snapshot_new(store->kv);
@@ -178,18 +207,40 @@ static struct bytes find_end_of_result(const struct store_read *read)
     return lowest;
 }
 
-static bool is_before_bound(struct bytes key, struct bytes bound)
-{
-    return bound.size == 0 || bytes_compare(key, bound) < 0;
-}
-
 /* The state of a merge of both layers and LevelDB. */
 struct merge {
     struct store_read *read;
     struct bytes bound;
     size_t at[2]; /* index of the next row in each layer */
     struct kv_iterator *iterator;
+    size_t skip_count;
+    struct buf foreign_key; /* owns `bound` if too many foreign rows have lowered it */
 };
+
+/* Moves the iterator to the next row that is not foreign. If it has to stop at a foreign row, the
+ * result ends before this row. */
+static void skip_stored_foreign_rows(struct merge *merge)
+{
+    const struct own_slots *own = &merge->read->source->own;
+    const struct kv_ops *ops = merge->read->source->kv->ops;
+    uint8_t space[OWN_SLOTS_SEEK_SIZE];
+    struct bytes key, head;
+    for (;;) {
+        if (!ops->head(merge->iterator, &key, &head) || !own_slots_is_foreign(own, key))
+            return;
+        if (!count_skip(key, merge->bound, &merge->skip_count))
+            break;
+        if (own_slots_is_in_run(key))
+            ops->seek(merge->iterator, own_slots_end_of_run(own, key, space));
+        else
+            ops->next(merge->iterator);
+    }
+    if (!is_before_bound(key, merge->bound))
+        return;
+    ASSERT(merge->foreign_key.size == 0); /* The iterator never moves beyond the bound. */
+    buf_append(&merge->foreign_key, key);
+    merge->bound = buf_bytes(&merge->foreign_key);
+}
 
 /* Returns the next buffered row, or NULL if no row is left below the bound. If both layers have the
  * key, the row of the newer layer is returned. */
@@ -266,6 +317,8 @@ static bool add_lowest_row(struct merge *merge)
     struct store_read *read = merge->read;
     ASSERT(read->err == STORE_OK && read->next.size == 0);
     const struct kv_ops *ops = read->source->kv->ops;
+    if (read->source->own.is_partial)
+        skip_stored_foreign_rows(merge);
     const struct buffered_row *buffered = next_buffered_row(merge);
     struct bytes key;
     struct bytes value;
@@ -335,6 +388,7 @@ static void read_range(struct store_read *read)
     bool was_cut = merge.bound.size > 0 && !bytes_equal(merge.bound, read->to);
     if (read->complete && was_cut && !has_all_known_rows(read))
         end_result_before(read, merge.bound);
+    buf_free(&merge.foreign_key);
     read->complete = read->complete && read->err == STORE_OK;
     ASSERT(read->complete || read->err != STORE_OK || read->next.size > 0);
 }

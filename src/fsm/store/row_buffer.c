@@ -7,6 +7,7 @@
 #include "base/util/endian.h"
 #include "base/util/mem.h"
 #include "fsm/store/meta.h"
+#include "fsm/store/split_state.h"
 
 enum {
     ENTRIES_AT_FIRST = 16,
@@ -14,10 +15,11 @@ enum {
     FREED_SIZE_MAX = 4 << 20, /* of the entries that row_buffer_free_some releases */
 };
 
-struct row_buffer *row_buffer_new(void)
+struct row_buffer *row_buffer_new(uint32_t shard)
 {
     struct row_buffer *buffer = mem_zero(sizeof(*buffer));
     buffer->refs = 1;
+    buffer->shard = shard;
     buffer->rows = tree_new();
     list_init(&buffer->node);
     return buffer;
@@ -60,14 +62,19 @@ static bool is_only_logged(const struct row *row)
            is_naming_row(row);
 }
 
-bool row_buffer_takes_row(const struct row *row)
+static bool is_ignored(const struct row *row, uint32_t shard)
 {
-    return !is_only_logged(row) &&
-           (row->key.data[0] == ROW_KIND_KEY || !meta_is_reserved_key(row->key));
+    return meta_is_reserved_key(row->key) ||
+           (row->key.data[0] == ROW_KIND_META && split_state_refuses_row(row, shard));
+}
+
+bool row_buffer_takes_row(const struct row *row, uint32_t shard)
+{
+    return !is_only_logged(row) && (row->key.data[0] == ROW_KIND_KEY || !is_ignored(row, shard));
 }
 
 /* Returns the same as row_buffer_takes_row. */
-static bool count_row(struct row_counts *counts, const struct row *row)
+static bool count_row(struct row_counts *counts, const struct row *row, uint32_t shard)
 {
     uint8_t kind = row->key.data[0];
     if (is_only_logged(row))
@@ -79,18 +86,20 @@ static bool count_row(struct row_counts *counts, const struct row *row)
         counts->key_rows++;
         if (row->op == ROW_PUT_NEW && row->value.size >= KV_LARGE_VALUE_MIN)
             counts->growth += row->value.size;
-    } else if (meta_is_reserved_key(row->key)) {
+    } else if (is_ignored(row, shard)) {
         counts->ignored++;
         return false;
     } else if (kind == ROW_KIND_SWEEP && row->op != ROW_DELETE) {
         counts->names_garbage = true;
     } else if (kind == ROW_KIND_EXPIRY && row->op != ROW_DELETE) {
         note_new_expiry(counts, row->key);
+    } else if (kind == ROW_KIND_META && split_state_has_key(row->key)) {
+        counts->has_split_rows = true;
     }
     return true;
 }
 
-void row_buffer_collect_rows(struct tree *tree, const struct entry *entry,
+void row_buffer_collect_rows(struct tree *tree, const struct entry *entry, uint32_t shard,
                              struct row_counts *counts)
 {
     ASSERT(counts->rows == 0);
@@ -100,7 +109,7 @@ void row_buffer_collect_rows(struct tree *tree, const struct entry *entry,
     struct row row;
     enum rows_err err;
     while ((err = rows_next(&rest, &row)) == ROWS_OK) {
-        if (!count_row(counts, &row) || tree == NULL)
+        if (!count_row(counts, &row, shard) || tree == NULL)
             continue;
         bool deleted = row.op == ROW_DELETE;
         items[count++] = (struct tree_item){.key = row.key, .value = row.value, .flag = deleted};
@@ -131,7 +140,7 @@ const struct tree *row_buffer_index(struct row_buffer *buffer)
 {
     while (!row_buffer_is_indexed(buffer))
         row_buffer_collect_rows(buffer->rows, buffer->entries[buffer->indexed_count++],
-                                &(struct row_counts){0});
+                                buffer->shard, &(struct row_counts){0});
     return buffer->rows;
 }
 
@@ -140,7 +149,7 @@ struct row_counts row_buffer_add(struct row_buffer *buffer, struct entry *entry,
 {
     struct row_counts counts = {0};
     bool is_indexed_now = buffer->row_count >= unindexed_max && row_buffer_is_indexed(buffer);
-    row_buffer_collect_rows(is_indexed_now ? buffer->rows : NULL, entry, &counts);
+    row_buffer_collect_rows(is_indexed_now ? buffer->rows : NULL, entry, buffer->shard, &counts);
     add_entry(buffer, entry, &counts);
     buffer->indexed_count += is_indexed_now;
     if (buffer->row_count > unindexed_max)

@@ -18,6 +18,7 @@
 struct row_buffer {
     struct list node; /* in the list of retired buffers */
     uint32_t refs;
+    uint32_t shard;       /* a row `M slots` without this shard is ignored */
     struct tree *rows;    /* see row_buffer_index */
     size_t indexed_count; /* the first entries, whose rows are in this tree */
     struct entry **entries;
@@ -36,14 +37,15 @@ struct row_buffer {
     uint64_t new_expiry_ms;
 };
 
-struct row_buffer *row_buffer_new(void); /* returns an empty buffer with one reference */
+struct row_buffer *row_buffer_new(uint32_t shard); /* returns an empty buffer with one reference */
 
 /* The rows that row_buffer_collect_rows has found in an entry. */
 struct row_counts {
     size_t rows; /* replaced and ignored rows are included */
     size_t key_rows;
     size_t growth;
-    size_t ignored; /* rows whose keys only the store may write (FORMAT.md) */
+    size_t ignored;      /* rows that only the store may write, and invalid rows of a split */
+    bool has_split_rows; /* The entry changes `M slots` or `M split`. */
     bool names_garbage;
     bool deletes_data;  /* The entry deletes a K row or an E row. */
     uint64_t expiry_ms; /* the earliest time of a new T row; 0: there is none */
@@ -63,14 +65,14 @@ static inline bool row_buffer_is_indexed(const struct row_buffer *buffer)
 const struct tree *row_buffer_index(struct row_buffer *buffer);
 
 /* Returns whether a row of an entry belongs to the store. Others are only for readers of the log,
- * or have a key that only the store may write. */
-bool row_buffer_takes_row(const struct row *row);
+ * or are ignored. */
+bool row_buffer_takes_row(const struct row *row, uint32_t shard);
 
 /* row_buffer_add consists of these two steps. Any thread may call the first one, which adds the
  * rows of the entry to a tree that no other thread uses; NULL: it only counts them. The second one,
  * on the event loop, replaces the tree of the buffer, and retains the entry. The new tree must also
  * contain all rows of the old one. */
-void row_buffer_collect_rows(struct tree *tree, const struct entry *entry,
+void row_buffer_collect_rows(struct tree *tree, const struct entry *entry, uint32_t shard,
                              struct row_counts *counts);
 void row_buffer_replace_rows(struct row_buffer *buffer, struct tree *rows, struct entry *entry,
                              const struct row_counts *counts);

@@ -61,8 +61,9 @@ static struct store *store_new(const struct store_options *options)
     store->memtable.busy_size_max = options->busy_memtable_size_max;
     store->identity =
         (struct meta_identity){.identity = options->identity, .shard = options->shard};
-    store->active = row_buffer_new();
+    store->active = row_buffer_new(options->shard);
     store->receipts = receipts_new();
+    store->split = split_state_of(options->shard, options->shared_ksid);
     list_init(&store->retired);
     list_init(&store->exports);
     store->sweep.due_ms = options->due_ms;
@@ -133,10 +134,8 @@ static enum store_err create_first_generation(struct store *store,
  * does not sync the directory. A power cut could therefore restore the old CURRENT, and with it
  * only the part of the old logs that is on the disk. The rows would then be behind the logged
  * flushed index, or lack entries before those that were flushed later (L2, L3). */
-static enum store_err sync_recovered_rows(const struct store *store, struct buf *error)
+static enum store_err sync_recovered_rows(struct disk *disk, const char *path, struct buf *error)
 {
-    struct disk *disk = store->dir.disk;
-    const char *path = (const char *)store->path.data;
     enum disk_err err =
         DURABLE_STEP(found_rows_synced,
                      NODE_MUTANT(found_is_trusted) ? DISK_OK : disk->ops->sync_dir(disk, path));
@@ -146,19 +145,32 @@ static enum store_err sync_recovered_rows(const struct store *store, struct buf 
     return err == DISK_FULL ? STORE_FULL : STORE_IO;
 }
 
+enum store_err store_open_database(const struct generation_dir *dir, const char *path,
+                                   const struct kv_options *options, struct kv **out,
+                                   struct buf *error)
+{
+    struct kv *kv = NULL;
+    enum kv_err opened = dir->env->ops->open(dir->env, path, options, &kv, error);
+    if (opened != KV_OK)
+        return store_err_from_kv(opened);
+    enum store_err err = sync_recovered_rows(dir->disk, path, error);
+    if (err == STORE_OK)
+        *out = kv;
+    else
+        kv->ops->close(kv);
+    return err;
+}
+
 enum store_err store_open_generation(const struct store *store, struct kv **out, struct meta *meta,
                                      struct buf *error)
 {
     ASSERT(store->path.size > 0 && *out == NULL);
     struct kv *kv = NULL;
-    struct kv_env *env = store->dir.env;
     const char *path = (const char *)store->path.data;
-    enum kv_err opened = env->ops->open(env, path, &store->kv_options, &kv, error);
-    if (opened != KV_OK)
-        return store_err_from_kv(opened);
-    enum store_err err = sync_recovered_rows(store, error);
-    if (err == STORE_OK)
-        err = meta_read(kv, path, &store->identity, meta, error);
+    enum store_err err = store_open_database(&store->dir, path, &store->kv_options, &kv, error);
+    if (err != STORE_OK)
+        return err;
+    err = meta_read(kv, path, &store->identity, meta, error);
     if (err != STORE_OK) {
         kv->ops->close(kv);
         return err;
@@ -172,7 +184,10 @@ static enum store_err open_rows(struct store *store, struct buf *error)
     enum store_err err = store_open_generation(store, &store->kv, &store->flushed, error);
     if (err != STORE_OK)
         return err;
-    err = store_read_receipts(store->kv, (const char *)store->path.data, store->receipts, error);
+    const char *path = (const char *)store->path.data;
+    err = store_read_receipts(store->kv, path, store->receipts, error);
+    if (err == STORE_OK)
+        err = split_state_read(&store->split, store->kv, path, error);
     if (err != STORE_OK) {
         store->kv->ops->close(store->kv);
         store->kv = NULL;
@@ -230,6 +245,8 @@ enum store_err store_open(struct store **out, const struct store_options *option
     }
     ASSERT(store->kv != NULL && store->generation[0] != 0);
     meta_copy(&store->applied, &store->flushed);
+    if (split_state_is_at(&store->split, store->applied.index))
+        store->held_index = store->applied.index;
     store->sweep_pending = true; /* an earlier process may have left G rows */
     store->has_closed_tables =
         store->kv->ops->open_tables != NULL && store->kv->ops->size(store->kv) > FEW_TABLES_SIZE;
@@ -261,6 +278,7 @@ void store_free(struct store *store)
     buf_free(&store->frozen.edits);
     buf_free(&store->frozen.receipt_rows);
     receipts_free(store->receipts);
+    split_state_clear(&store->split);
     buf_free(&store->work.error);
     buf_free(&store->error);
     buf_free(&store->damage);
@@ -327,10 +345,20 @@ static bool has_only_protocol_rows(const struct entry *entry)
     return true;
 }
 
+/* A split entry with an invalid `M split` begins no hold, because no child could be cloned. */
+static void apply_split_rows(struct store *store, const struct entry *entry)
+{
+    split_state_apply(&store->split, entry);
+    if (rows_are_split(entry_rows(entry)) && split_state_is_at(&store->split, entry->index))
+        store->held_index = entry->index;
+}
+
 static void apply_rows(struct store *store, struct entry *entry)
 {
     struct row_counts counts = store_add_rows(store, entry);
     store->counters.refused_rows += counts.ignored;
+    if (counts.has_split_rows)
+        apply_split_rows(store, entry);
     if (counts.deletes_data || counts.names_garbage)
         store_note_deletes(store);
     if (counts.key_rows > 0)
@@ -353,6 +381,7 @@ static void apply_members(struct store *store, const struct entry *entry)
 void store_apply(struct store *store, struct entry *entry)
 {
     ASSERT(entry->index == store->applied.index + 1 && entry->term >= store->applied.term);
+    ASSERT(store->held_index == 0 || store_may_apply(store, entry));
     switch ((enum entry_kind)entry->kind) {
     case ENTRY_ROWS:
         apply_rows(store, entry);
@@ -472,7 +501,8 @@ void store_reset_after_import(struct store *store, const struct meta *meta)
     struct store_frozen *frozen = &store->frozen;
     store_drop_preparation(store);
     store_release_buffer(store, store->active);
-    store->active = row_buffer_new();
+    store->active = row_buffer_new(store->identity.shard);
+    store_release_split(store);
     if (frozen->buffer != NULL)
         store_release_buffer(store, frozen->buffer);
     frozen->buffer = NULL;

@@ -25,6 +25,7 @@
 #pragma once
 
 #include "base/codec/entry.h"
+#include "base/codec/split_rows.h"
 #include "base/os/disk.h"
 #include "base/os/worker.h"
 #include "base/util/assert.h"
@@ -73,6 +74,9 @@ struct store_options {
     struct kv_env *env; /* opens the databases; must exist as long as the store */
     uint64_t identity;  /* hash of the cluster id; rows of another cluster are refused */
     uint32_t shard;     /* rows of another shard are refused */
+    /* No key of this keyspace is foreign, because both halves of a split keep it. 0 is an id like
+     * any other: that of the tokens. */
+    uint32_t shared_ksid;
     /* Returns when a key expires. A sweep needs this time to delete the T row of the key. NULL:
      * there are no T rows. */
     store_due_fn due_ms;
@@ -117,8 +121,13 @@ struct store_meta store_flushed(const struct store *store); /* position of the r
 /* Applies a committed entry: its rows and time, or its members. The index of the entry is the
  * applied index + 1. The store keeps a reference to the entry until the entry is flushed. This
  * cannot fail (L6), so the caller must limit store_buffered_bytes. Rows with the names of the
- * store's own M rows (FORMAT.md) are ignored and counted. */
+ * store's own M rows (FORMAT.md) are ignored and counted, and so are invalid puts of `M slots` and
+ * `M split`. REQUIRES: store_may_apply. */
 void store_apply(struct store *store, struct entry *entry);
+
+/* Returns false only while the store holds a split: for each entry until the rows up to the split
+ * entry are frozen, and for another split entry until the release. */
+bool store_may_apply(const struct store *store, const struct entry *entry);
 
 /* Returns the receipts of the applied entries (base/codec/receipts.h), until an import is
  * adopted. */
@@ -160,6 +169,30 @@ size_t store_buffer_memory(const struct store *store);
  * UINT64_MAX if it has received none. Returns 0 if the time is unknown, because the store was
  * opened, or an import has replaced its rows. */
 uint64_t store_take_new_expiry_ms(struct store *store);
+
+/* --- splits (base/codec/split_rows.h) ------------------------------------------------------- */
+
+/* Returns the applied value of `M slots`, or empty bytes if the row does not exist. The K rows and
+ * T rows of the slots of other shards are *foreign*, and reads of ranges skip them. The bytes are
+ * valid until the next store_apply or store_import_adopt. */
+struct bytes store_slot_table(const struct store *store);
+/* Returns false unless the applied rows have `M split`. out->child_rows is valid as long as the
+ * result of store_slot_table. */
+MUST_USE bool store_pending_split(const struct store *store, struct pending_split *out);
+
+/* The store *holds* a split from the apply of the split entry, or from an opening at its index. A
+ * flush that ends at this entry is then due. After that flush nothing is flushed or swept, so a
+ * restart finds the same rows, and can repeat the clone (store_import_clone). Later entries stay in
+ * the row buffer. store_release_split, an adopted import and the loss of the rows end the hold. */
+bool store_holds_split(const struct store *store);
+/* True while the store holds a split, and LevelDB has the rows up to the split entry. */
+bool store_has_flushed_split(const struct store *store);
+/* True if, in addition, LevelDB is open. Always false for a database without kv_ops.clone. */
+bool store_can_clone(const struct store *store);
+/* True from store_import_clone until the end of its job, which uses the database of this store. */
+bool store_is_being_cloned(const struct store *store);
+/* Ends the hold, if there is one. Legal at any time; flushes still wait for the job of a clone. */
+void store_release_split(struct store *store);
 
 /* --- flushing ------------------------------------------------------------------------------- */
 
@@ -203,12 +236,14 @@ void store_set_pace(struct store *store, enum store_pace pace);
  * minutes. The next process does this work. */
 void store_prepare_close(struct store *store);
 
-/* Returns true if a flush should start. There are four reasons: the active buffer has bytes_max or
- * more, a sweep has collected deletes, the last flush has failed, or the disk has space again.
+/* Returns true if a flush should start. There are five reasons: the active buffer has bytes_max or
+ * more, a sweep has collected deletes, the last flush has failed, the disk has space again, or a
+ * split entry was applied.
  *
  * Always returns false while a flush is in progress, while LevelDB is not open, while the disk
  * lacks space, and in the pause after a failed flush. It also returns false from
- * store_import_finish until the import is adopted or abandoned. */
+ * store_import_finish until the import is adopted or abandoned, and while store_has_flushed_split
+ * or store_is_being_cloned is true. */
 bool store_flush_is_due(const struct store *store, size_t bytes_max);
 
 /* Prepares the job that writes the rows of the active buffer to LevelDB. After a failed flush, the
@@ -231,7 +266,8 @@ void store_flush_fini(struct store_flush *flush);
 /* --- reading -------------------------------------------------------------------------------- */
 
 /* One consistent read of the rows as they are at store_read_begin. A zeroed struct is valid and
- * empty. The caller fills in the request and job.done, and may take the result. */
+ * empty. The caller fills in the request and job.done, and may take the result. A range lacks the
+ * rows that are foreign at store_read_begin. */
 struct store_read {
     struct job job; /* for the reader worker */
 
@@ -264,7 +300,7 @@ struct store_read {
     size_t row_count;
     struct buf value_sizes; /* with heads_only: a uint32_t for each row, the size of its value */
     /* True if the range has no more rows. Otherwise the next read continues at `next`, even if
-     * `rows` is empty. */
+     * `rows` is empty. In a range of the K rows of one keyspace, `next` is never foreign. */
     bool complete;
     struct buf next;
     bool is_next_too_large; /* for value_size_max */

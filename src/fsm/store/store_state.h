@@ -20,6 +20,7 @@
 #include "fsm/store/import.h"
 #include "fsm/store/meta.h"
 #include "fsm/store/row_buffer.h"
+#include "fsm/store/split_state.h"
 #include "fsm/store/sweep.h"
 
 enum store_phase {
@@ -110,6 +111,7 @@ struct store_preparation {
     struct entry *entry;
     const struct tree *base; /* the rows of the active buffer */
     struct tree *rows;       /* the result: the rows of the buffer and of the entry */
+    uint32_t shard;
     struct row_counts counts;
     bool is_running;
 };
@@ -176,6 +178,10 @@ struct store {
     struct meta flushed;
     struct list retired; /* released row buffers, which are freed a few entries at a time */
 
+    struct split_state split; /* of all applied entries */
+    uint64_t held_index;      /* of the split entry that the store holds (split.c); 0: none */
+    uint32_t clone_count;     /* the users that are jobs of store_import_clone */
+
     struct memtable_estimate memtable;
     bool has_closed_tables; /* LevelDB was opened with rows, and WORK_OPEN_TABLES is due */
     bool sweep_pending;
@@ -227,6 +233,11 @@ void store_drop_preparation(struct store *store);
 
 /* Frees up to entry_max entries of retired buffers. */
 void store_free_retired_buffers(struct store *store, size_t entry_max);
+
+/* Opens an existing database, and makes the rows that it has found durable. Blocks. */
+MUST_USE enum store_err store_open_database(const struct generation_dir *dir, const char *path,
+                                            const struct kv_options *options, struct kv **out,
+                                            struct buf *error);
 
 /* Opens the generation and reads its M rows. Blocks. */
 MUST_USE enum store_err store_open_generation(const struct store *store, struct kv **out,

@@ -13,6 +13,7 @@ struct slice {
     const struct kv_ops *ops;
     struct kv_iterator *iterator;
     size_t row_count;
+    size_t skip_count;
 };
 
 void sweep_free(struct sweep *sweep)
@@ -93,7 +94,8 @@ void sweep_discard(struct sweep *sweep)
 
 static bool is_slice_full(const struct slice *slice)
 {
-    return slice->row_count >= SWEEP_SLICE_ROWS || slice->sweep->edits.size >= SWEEP_SLICE_SIZE;
+    return slice->row_count >= SWEEP_SLICE_ROWS || slice->sweep->edits.size >= SWEEP_SLICE_SIZE ||
+           slice->skip_count >= SWEEP_SLICE_SKIPS;
 }
 
 static void add_edit(struct slice *slice, enum row_op op, struct bytes key)
@@ -152,16 +154,28 @@ static void extend_deleted_range(struct sweep *sweep, struct bytes key, size_t v
         end_deleted_range(sweep);
 }
 
-/* Deletes the T row of a K row that is being deleted, and adds G rows for its E rows. The head of
- * the value has all that is needed. */
-static void delete_dependent_rows(struct slice *slice, struct bytes key, struct bytes value)
+/* Deletes the row of the iterator, and moves to the next one. For a K row, adds G rows for its E
+ * rows. The head of the value has all that is needed. */
+static void delete_row(struct slice *slice, struct bytes key, struct bytes value)
 {
     uint64_t object = 0;
-    if (row_value_read_object_id(value, &object)) {
+    if (key.data[0] == ROW_KIND_KEY && row_value_read_object_id(value, &object)) {
         add_sweep_row_of_object(slice, object);
         add_sweep_row_of_object(slice, row_value_index_id(value));
     }
-    delete_expiry_row(slice, key, value);
+    add_edit(slice, ROW_DELETE, key);
+    extend_deleted_range(slice->sweep, key, value.size);
+    slice->row_count++;
+    slice->ops->next(slice->iterator);
+}
+
+/* Ends the visit of the rows with a prefix. Returns false if LevelDB has failed. */
+static bool end_rows(struct slice *slice)
+{
+    buf_clear(&slice->sweep->inside);
+    slice->sweep->err =
+        store_err_from_kv(slice->ops->iterator_err(slice->iterator, &slice->sweep->error));
+    return slice->sweep->err == STORE_OK;
 }
 
 /* Deletes the rows that begin with prefix, from the position at which the last slice stopped.
@@ -185,22 +199,69 @@ static bool delete_rows_with_prefix(struct slice *slice, const struct buf *prefi
             return false;
         }
         if (key.data[0] == ROW_KIND_KEY)
-            delete_dependent_rows(slice, key, value);
-        add_edit(slice, ROW_DELETE, key);
-        extend_deleted_range(slice->sweep, key, value.size);
-        slice->row_count++;
-        slice->ops->next(slice->iterator);
+            delete_expiry_row(slice, key, value);
+        delete_row(slice, key, value);
     }
-    buf_clear(inside);
-    slice->sweep->err =
-        store_err_from_kv(slice->ops->iterator_err(slice->iterator, &slice->sweep->error));
-    return slice->sweep->err == STORE_OK;
+    return end_rows(slice);
+}
+
+/* A deleted range ends before own K rows, so that its compaction does not copy them. */
+static void skip_own_rows(struct slice *slice, const struct own_slots *kept, struct bytes key)
+{
+    uint8_t space[OWN_SLOTS_SEEK_SIZE];
+    slice->skip_count++;
+    if (!own_slots_is_in_run(key)) {
+        slice->ops->next(slice->iterator);
+        return;
+    }
+    end_deleted_range(slice->sweep);
+    slice->ops->seek(slice->iterator, own_slots_end_of_run(kept, key, space));
+}
+
+/* Like delete_rows_with_prefix, for the foreign rows of one kind. */
+static bool delete_foreign_rows_of_kind(struct slice *slice, const struct own_slots *kept,
+                                        uint8_t kind)
+{
+    struct buf *inside = &slice->sweep->inside;
+    struct bytes prefix = bytes_of(&kind, 1), key, value;
+    if (!bytes_start_with(buf_bytes(inside), prefix)) {
+        end_deleted_range(slice->sweep);
+        replace_buffer_content(inside, prefix);
+    }
+    slice->ops->seek(slice->iterator, buf_bytes(inside));
+    while (slice->ops->head(slice->iterator, &key, &value) && bytes_start_with(key, prefix)) {
+        if (is_slice_full(slice)) {
+            replace_buffer_content(inside, key);
+            return false;
+        }
+        if (own_slots_is_foreign(kept, key))
+            delete_row(slice, key, value);
+        else
+            skip_own_rows(slice, kept, key);
+    }
+    end_deleted_range(slice->sweep);
+    return end_rows(slice);
+}
+
+/* The G row names the kept slots, because the shard may have split again since then, and the child
+ * of that split may still need its rows. An own slot is kept even if the G row lacks it (L11). */
+static bool delete_foreign_rows(struct slice *slice, struct slot_range named)
+{
+    struct own_slots kept = slice->sweep->own;
+    kept.range.first = named.first < kept.range.first ? named.first : kept.range.first;
+    kept.range.last = named.last > kept.range.last ? named.last : kept.range.last;
+    const struct buf *inside = &slice->sweep->inside;
+    bool is_among_keys = inside->size > 0 && inside->data[0] == ROW_KIND_KEY;
+    return (is_among_keys || delete_foreign_rows_of_kind(slice, &kept, ROW_KIND_EXPIRY)) &&
+           delete_foreign_rows_of_kind(slice, &kept, ROW_KIND_KEY);
 }
 
 /* Deletes the rows that the G row names. Returns true if the edits include the last of them. */
 static bool delete_named_rows(struct slice *slice, const struct row_key *named)
 {
     ASSERT(named->kind == ROW_KIND_SWEEP); /* Any other row names data that is in use. */
+    if (named->sweep == ROW_SWEEP_FOREIGN)
+        return delete_foreign_rows(slice, named->kept);
     struct buf prefix = {0};
     if (named->sweep == ROW_SWEEP_OBJECT)
         row_key_append_element_prefix(&prefix, named->object);

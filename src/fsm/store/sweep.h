@@ -10,14 +10,19 @@
  * When a keyspace is swept, the elements of its big objects are not deleted in the same slice.
  * Instead, the batch that deletes the K row of a big object writes a new G row for that object. The
  * batch also deletes the T row of the key. So the size of a slice is limited, and after a crash a
- * new pass continues with the remaining rows. */
+ * new pass continues with the remaining rows.
+ *
+ * After a split, the foreign keys are swept in the same way. Their T rows are deleted first, by a
+ * scan of all T rows, because expiry has to step over them. */
 #pragma once
 
+#include "fsm/store/own_slots.h"
 #include "fsm/store/store.h"
 
 enum {
     SWEEP_SLICE_ROWS = 2000,    /* maximum number of rows that a slice deletes */
     SWEEP_SLICE_SIZE = 1 << 20, /* With long keys, a slice ends at this size of its edits. */
+    SWEEP_SLICE_SKIPS = 20000,  /* maximum number of rows that a slice reads and keeps */
     /* A delete has the size of its key until it is compacted. On a full disk, a range ends when its
      * keys have this size. */
     SWEEP_SCARCE_KEYS_SIZE = 3 << 19,
@@ -30,8 +35,9 @@ enum {
 
 struct sweep {
     struct kv *kv;
-    store_due_fn due_ms; /* see store_options */
-    struct buf cursor;   /* key of the next G row, or the key from which to search for it */
+    store_due_fn due_ms;  /* see store_options */
+    struct own_slots own; /* as the store had applied them before the slice */
+    struct buf cursor;    /* key of the next G row, or the key from which to search for it */
     /* The next row to delete, among the rows that the G row at `cursor` names. Empty: the next
      * slice begins with the first of these rows. */
     struct buf inside;

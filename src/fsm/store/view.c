@@ -15,6 +15,9 @@ struct store_view {
     struct store *store;
     struct store_export export; /* holds the LevelDB snapshot, and has the error */
     uint64_t index;
+    uint32_t shard;
+    struct own_slots slots; /* at `index` */
+    struct buf slot_table;
     struct row_buffer *buffers[BUFFERED_LAYERS]; /* keep the entries; each may be NULL */
     /* The first entries of buffers[NEWEST], whose own array and tree still change on the loop. */
     struct entry **entries;
@@ -26,6 +29,7 @@ struct store_view {
 };
 
 struct buffered_position {
+    const struct tree *rows;
     struct tree_cursor cursor;
     struct tree_item item; /* the next row */
     bool has_item;
@@ -63,14 +67,25 @@ static const struct tree *get_layer(struct store_view *view, int layer)
     if (view->newest == NULL) {
         view->newest = tree_new();
         for (size_t i = 0; i < view->entry_count; i++)
-            row_buffer_collect_rows(view->newest, view->entries[i], &(struct row_counts){0});
+            row_buffer_collect_rows(view->newest, view->entries[i], view->shard,
+                                    &(struct row_counts){0});
     }
     return view->newest;
 }
 
 static void advance_layer(const struct view_cursor *own, struct buffered_position *layer)
 {
-    layer->has_item = tree_next(&layer->cursor, &layer->item) && is_in_range(own, layer->item.key);
+    const struct own_slots *slots = &view_of(own)->slots;
+    uint8_t space[OWN_SLOTS_SEEK_SIZE];
+    for (;;) {
+        layer->has_item =
+            tree_next(&layer->cursor, &layer->item) && is_in_range(own, layer->item.key);
+        struct bytes key = layer->item.key;
+        if (!layer->has_item || !own_slots_is_foreign(slots, key))
+            return;
+        if (own_slots_is_in_run(key))
+            layer->cursor = tree_seek(layer->rows, own_slots_end_of_run(slots, key, space));
+    }
 }
 
 /* Returns the lowest buffered row, or NULL. Of two rows with the same key, it is the newer one. */
@@ -115,6 +130,22 @@ static void move_iterator(struct view_cursor *own)
     own->must_seek = own->must_advance = false;
 }
 
+static void seek_later(struct view_cursor *own, struct bytes from)
+{
+    buf_clear(&own->from);
+    buf_append(&own->from, from);
+    own->must_seek = true;
+}
+
+static void skip_foreign_rows(struct view_cursor *own, struct bytes key)
+{
+    uint8_t space[OWN_SLOTS_SEEK_SIZE];
+    if (own_slots_is_in_run(key))
+        seek_later(own, own_slots_end_of_run(&view_of(own)->slots, key, space));
+    else
+        own->must_advance = true;
+}
+
 /* Finds the key of the next row of LevelDB. Returns false at the end and after an error. */
 static bool peek_stored_key(struct view_cursor *own, struct bytes *key)
 {
@@ -124,6 +155,8 @@ static bool peek_stored_key(struct view_cursor *own, struct bytes *key)
         move_iterator(own);
         if (!ops->head(own->iterator, key, &head) || !is_in_range(own, *key))
             end_stored_rows(own);
+        else if (own_slots_is_foreign(&view_of(own)->slots, *key))
+            skip_foreign_rows(own, *key);
         else if (key->size == 0 ||
                  (!meta_is_reserved_key(*key) && key->data[0] != ROW_KIND_REQUEST))
             return true;
@@ -157,11 +190,8 @@ static void free_iterator(struct view_cursor *own)
 static void pause_cursor(struct view_cursor *own)
 {
     struct bytes key;
-    if (own->iterator != NULL && !own->must_seek && peek_stored_key(own, &key)) {
-        buf_clear(&own->from);
-        buf_append(&own->from, key);
-        own->must_seek = true;
-    }
+    if (own->iterator != NULL && !own->must_seek && peek_stored_key(own, &key))
+        seek_later(own, key);
     free_iterator(own);
 }
 
@@ -190,16 +220,15 @@ static void seek(struct row_cursor *cursor, struct bytes from, struct bytes to)
 {
     struct view_cursor *own = CONTAINER_OF(cursor, struct view_cursor, cursor);
     ASSERT(view_of(own)->export.is_reading);
-    buf_clear(&own->from);
-    buf_append(&own->from, from);
+    seek_later(own, from);
     buf_clear(&own->to);
     buf_append(&own->to, to);
-    own->must_seek = true;
     own->has_ended = false;
     for (int i = 0; i < BUFFERED_LAYERS; i++) {
         const struct tree *rows = get_layer(view_of(own), i);
         if (rows == NULL)
             continue;
+        own->layers[i].rows = rows;
         own->layers[i].cursor = from.size == 0 ? tree_first(rows) : tree_seek(rows, from);
         advance_layer(own, &own->layers[i]);
     }
@@ -275,6 +304,8 @@ struct store_view *store_view_new(struct store *store, uint64_t time_us)
     view->store = store;
     list_init(&view->cursors);
     copy_entries(view, time_us);
+    view->shard = store->identity.shard;
+    view->slots = split_state_slots_at(&store->split, view->index, &view->slot_table);
     view->buffers[NEWEST] = view->entry_count > 0 ? store->active : NULL;
     view->buffers[FROZEN] = NODE_MUTANT(cuts_lack_frozen_rows) ? NULL : store->frozen.buffer;
     view->frozen = view->buffers[FROZEN] == NULL ? NULL : row_buffer_index(view->buffers[FROZEN]);
@@ -298,6 +329,7 @@ void store_view_free(struct store_view *view)
         if (view->buffers[i] != NULL)
             store_release_buffer(view->store, view->buffers[i]);
     }
+    buf_free(&view->slot_table);
     buf_free(&view->error);
     mem_free(view);
 }
@@ -310,6 +342,11 @@ uint64_t store_view_index(const struct store_view *view)
 struct row_source *store_view_source(struct store_view *view)
 {
     return &view->source;
+}
+
+struct bytes store_view_slot_table(const struct store_view *view)
+{
+    return buf_bytes(&view->slot_table);
 }
 
 const char *store_view_error(struct store_view *view)
@@ -354,6 +391,8 @@ enum row_step store_view_find(struct store_view *view, struct bytes key, struct 
     buf_clear(value);
     if (export->err != STORE_OK)
         return ROW_STEP_FAILED;
+    if (own_slots_is_foreign(&view->slots, key))
+        return ROW_STEP_END;
     for (int i = 0; i < BUFFERED_LAYERS; i++) {
         const struct tree *rows = get_layer(view, i);
         if (rows != NULL && tree_find(rows, key, &item)) {

@@ -6,7 +6,8 @@
  *   a LevelDB snapshot
  *
  * The snapshot may or may not contain the flush that was in progress. The result is the same,
- * because the second layer hides all rows of that flush.
+ * because the second layer hides all rows of that flush. A view lacks the rows that are foreign at
+ * its log time.
  *
  *   new -> (begin_job -> read, pause -> end_job)* -> free
  *
@@ -34,6 +35,9 @@ void store_view_free(struct store_view *view);
 /* The view contains exactly the entries up to this log index. Any thread may call this. */
 uint64_t store_view_index(const struct store_view *view);
 struct row_source *store_view_source(struct store_view *view);
+/* Returns the value of `M slots` at store_view_index, or empty bytes if the row did not exist. The
+ * bytes are valid as long as the view. Any thread may call this. */
+struct bytes store_view_slot_table(const struct store_view *view);
 
 /* Returns why the view was aborted or a read has failed, or NULL. REQUIRES: no job is in
  * progress. */

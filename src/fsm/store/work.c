@@ -339,10 +339,16 @@ static bool range_is_due(struct store *store)
 static struct job *prepare_freeing_job(struct store *store)
 {
     bool may_write = !store->lacks_room;
+    bool is_held = store_holds_split(store);
+    /* The clone of a split would wait for these jobs, and they would rewrite shared files. */
+    if (is_held && store->vacuum.pace != STORE_PACE_SCARCE)
+        return NULL;
     if (may_write && range_is_due(store))
         return prepare_job(store, WORK_RECLAIM, run_reclaim_job);
-    if (store->sweep_pending && (may_write || store->vacuum.pace == STORE_PACE_SCARCE)) {
+    if (store->sweep_pending && !is_held &&
+        (may_write || store->vacuum.pace == STORE_PACE_SCARCE)) {
         store->sweep.kv = store->kv;
+        store->sweep.own = store->split.own;
         return prepare_job(store, WORK_SWEEP, run_sweep_job);
     }
     if (may_write && values_are_due(store)) {
@@ -369,7 +375,7 @@ struct job *store_maintenance_begin(struct store *store, uint64_t now_ms)
     store->now_ms = now_ms;
     store_free_retired_buffers(store, RETIRED_PER_CALL);
     struct work *work = &store->work;
-    if (work->kind != WORK_NONE || store->hold == STORE_HOLD_ALL)
+    if (work->kind != WORK_NONE || store->hold == STORE_HOLD_ALL || store_is_being_cloned(store))
         return NULL;
     ASSERT(store->phase != STORE_PHASE_OPENING);
     work->store = store;

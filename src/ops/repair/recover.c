@@ -51,6 +51,7 @@ static bool apply_entries(struct run *run, uint32_t id, struct store *store)
     }
     for (uint64_t index = shard->applied_index + 1; index <= shard->last.index; index++) {
         struct entry *entry = recover_entry(run->plan, id, index);
+        store_release_split(store); /* A recovery clones nothing. */
         store_apply(store, entry);
         run->done_size += entry->size;
         bool is_due = index == shard->last.index || store_buffered_bytes(store) >= FLUSH_SIZE;

@@ -199,13 +199,32 @@ static void row_keys_with_fields_out_of_range_are_refused(void **state)
     assert_false(decodes(key, sizeof(key)));
     uint8_t sweep[10] = {'G', 0};
     assert_false(decodes(sweep, sizeof(sweep)));
-    sweep[1] = 3;
+    sweep[1] = 4;
     assert_false(decodes(sweep, sizeof(sweep)));
     sweep[1] = ROW_SWEEP_KEYSPACE;
     put_be64(sweep + 2, UINT32_MAX);
     assert_true(decodes(sweep, sizeof(sweep)));
     put_be64(sweep + 2, (uint64_t)UINT32_MAX + 1);
     assert_false(decodes(sweep, sizeof(sweep)));
+}
+
+static void a_sweep_of_foreign_keys_names_a_valid_range_of_slots(void **state)
+{
+    (void)state;
+    struct buf key = {0};
+    struct row_key decoded;
+    row_key_append_sweep_foreign(&key, (struct slot_range){0x0102, ROW_KEY_SLOTS - 1});
+    assert_true(bytes_equal(buf_bytes(&key), BYTES_LITERAL("G\3\0\0\0\0\1\2\x3f\xff")));
+    assert_true(row_key_decode(buf_bytes(&key), &decoded));
+    assert_int_equal(decoded.sweep, ROW_SWEEP_FOREIGN);
+    assert_int_equal(decoded.kept.first, 0x0102);
+    assert_int_equal(decoded.kept.last, ROW_KEY_SLOTS - 1);
+    const uint64_t invalid_ids[] = {ROW_KEY_SLOTS, 2 << 16 | 1, UINT64_C(1) << 32};
+    for (size_t i = 0; i < COUNT_OF(invalid_ids); i++) {
+        put_be64(key.data + 2, invalid_ids[i]);
+        assert_false(decodes(key.data, key.size));
+    }
+    buf_free(&key);
 }
 
 static void row_key_step_over_is_the_first_key_after_the_prefix(void **state)
@@ -260,6 +279,7 @@ int main(void)
         cmocka_unit_test(row_keys_decode_to_what_was_encoded),
         cmocka_unit_test(row_keys_of_wrong_size_or_kind_are_refused),
         cmocka_unit_test(row_keys_with_fields_out_of_range_are_refused),
+        cmocka_unit_test(a_sweep_of_foreign_keys_names_a_valid_range_of_slots),
         cmocka_unit_test(row_key_step_over_is_the_first_key_after_the_prefix),
         cmocka_unit_test(row_key_matches_the_format_document),
         cmocka_unit_test(row_value_returns_its_object_id_and_refuses_a_short_head),

@@ -14,7 +14,7 @@
 #include "raft/wal/format.h"
 #include "sim_disk.h"
 
-_Static_assert(IDENTITY_FORMAT == 15 && WAL_FORMAT == 3 && STORE_FORMAT == 18 &&
+_Static_assert(IDENTITY_FORMAT == 15 && WAL_FORMAT == 3 && STORE_FORMAT == 19 &&
                    ARCHIVE_FORMAT == 1,
                "a new format of a file also raises IDENTITY_FORMAT");
 

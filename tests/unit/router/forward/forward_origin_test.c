@@ -904,7 +904,7 @@ static void rows_about_requests_are_not_written_to_the_store(void **state)
     memset(buf_extend(&payload, ENTRY_STAMP_SIZE), 0, ENTRY_STAMP_SIZE);
     append_receipt(&payload, 1, 5, 0);
     struct entry *entry = entry_new(ENTRY_ROWS, payload.data, payload.size);
-    struct row_buffer *buffer = row_buffer_new();
+    struct row_buffer *buffer = row_buffer_new(0);
     entry->index = 1;
     assert_int_equal(row_buffer_add(buffer, entry, 0).ignored, 0);
     assert_int_equal(tree_count_max(buffer->rows), 0);
