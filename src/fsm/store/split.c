@@ -20,7 +20,7 @@ bool store_pending_split(const struct store *store, struct pending_split *out)
 
 bool store_holds_split(const struct store *store)
 {
-    return store->held_index != 0 && !store_is_lost(store);
+    return store->held_index != 0 && store->phase != STORE_PHASE_FAILED;
 }
 
 bool store_has_flushed_split(const struct store *store)
@@ -31,7 +31,8 @@ bool store_has_flushed_split(const struct store *store)
 
 bool store_can_clone(const struct store *store)
 {
-    return store_has_flushed_split(store) && store_is_open(store) && store->kv->ops->clone != NULL;
+    return store_has_flushed_split(store) && store->phase == STORE_PHASE_OPEN &&
+           store->hold != STORE_HOLD_ALL && store->kv->ops->clone != NULL;
 }
 
 bool store_is_being_cloned(const struct store *store)
