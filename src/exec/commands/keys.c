@@ -199,23 +199,31 @@ static void reply_scan(struct call *c, struct key_list *list, struct bytes next)
     buf_free(&list->out);
 }
 
-/* Returns the next shard that the task includes, starting with `shard`. Returns shard_count if
- * there is none. */
+/* Returns the next shard that the task includes, in the order of the slots and starting with
+ * `shard`. Returns SLOT_MAP_END if there is none. */
 static uint32_t next_included_shard(const struct task *task, uint32_t shard)
 {
     const struct exec *exec = task->exec;
-    ASSERT(shard <= exec->shard_count);
-    while (shard < exec->shard_count && !task_includes_shard(task, &exec->shards[shard]))
-        shard++;
+    while (shard != SLOT_MAP_END && !task_includes_shard(task, &exec->shards[shard]))
+        shard = slot_map_next_shard(exec->slot_map, shard);
     return shard;
 }
 
-/* Returns shard_count for a cursor behind the last slot. */
+/* Returns SLOT_MAP_END for a cursor behind the last slot. */
 static uint32_t shard_of_cursor(const struct exec *exec, uint64_t cursor)
 {
     uint64_t slot = cursor >> SCAN_CURSOR_HASH_BITS;
-    return slot >= SLOT_COUNT ? exec->shard_count
+    return slot >= SLOT_COUNT ? SLOT_MAP_END
                               : slot_map_shard_of_slot(exec->slot_map, (uint16_t)slot);
+}
+
+/* A node that has not applied a split yet sends the cursors of the new shard to its parent. Such a
+ * cursor stays as it is, because the cursor 0 would end the scan. With cluster-enabled yes, a
+ * transaction has only some shards, and its scan must end after the last one of these. */
+static bool may_have_wrong_shard(const struct task *task)
+{
+    return request_only_shard(task->request) != SHARD_ALL &&
+           (task->request->step == NULL || exec_has_transactions(task->exec));
 }
 
 /* Examines about scan->count keys of the shards of the task, and advances the cursor. Returns false
@@ -225,9 +233,11 @@ static bool scan_shards(struct call *c, struct scan *scan, uint64_t *cursor, str
     struct task *task = task_of(c);
     struct exec *exec = task->exec;
     uint32_t first = shard_of_cursor(exec, *cursor), shard = next_included_shard(task, first);
+    if (first != SLOT_MAP_END && shard == SLOT_MAP_END && may_have_wrong_shard(task))
+        return true;
     uint64_t from = shard == first ? *cursor << CURSOR_SHIFT : 0;
     size_t wanted = (size_t)scan->count;
-    while (shard < exec->shard_count && wanted > 0) {
+    while (shard != SLOT_MAP_END && wanted > 0) {
         struct key_slice slice;
         if (!key_slice_read(task, &exec->shards[shard], c->database,
                             from != 0 ? from : first_order_number(exec, shard), wanted, &slice)) {
@@ -249,19 +259,18 @@ static bool scan_shards(struct call *c, struct scan *scan, uint64_t *cursor, str
         if (from != 0) /* The next key has the same cursor, so the scan would never end. */
             continue;
         wanted -= examined < wanted ? examined : wanted;
-        if (request_only_shard(task->request) != SHARD_ALL) { /* Another task has the next shard. */
-            shard++;
+        shard = slot_map_next_shard(exec->slot_map, shard);
+        if (request_only_shard(task->request) != SHARD_ALL) /* Another task has the next shard. */
             break;
-        }
-        shard = next_included_shard(task, shard + 1);
+        shard = next_included_shard(task, shard);
     }
-    *cursor = shard < exec->shard_count ? first_order_number(exec, shard) >> CURSOR_SHIFT : 0;
+    *cursor = shard != SLOT_MAP_END ? first_order_number(exec, shard) >> CURSOR_SHIFT : 0;
     return true;
 }
 
 /* A cursor contains the slot and the hash of the next key, so it has the same meaning on every node
- * and after a restart. Each shard has a contiguous range of slots, so the cursor continues from one
- * shard to the next. */
+ * and after a restart or a split. Each shard has a contiguous range of slots, so the cursor
+ * continues from one shard to the next. */
 static void scan_command(struct call *c)
 {
     struct scan scan;
@@ -339,10 +348,9 @@ static bool parse_cluster_scan_option(struct call *c, int at, struct scan *scan)
 }
 
 /* Returns the order number that follows the last key of the shard. */
-static uint64_t order_number_after_shard(const struct exec *exec, const struct exec_shard *es)
+static uint64_t order_number_after_shard(const struct exec *exec, uint32_t shard)
 {
-    return es->id + 1 < exec->shard_count ? first_order_number(exec, es->id + 1)
-                                          : (uint64_t)SLOT_COUNT << 48;
+    return (uint64_t)(slot_map_range(exec->slot_map, shard).last + 1) << 48;
 }
 
 /* Scans the keys from the order number `from` on, in the shard that has this number. */
@@ -361,7 +369,7 @@ static void scan_one_shard(struct call *c, const struct scan *scan, uint64_t fro
         key_slice_reply_error(c, es);
         return;
     }
-    uint64_t next = slice.is_complete ? order_number_after_shard(exec, es) : slice.next;
+    uint64_t next = slice.is_complete ? order_number_after_shard(exec, es->id) : slice.next;
     struct key_list list;
     init_key_list(&list, c);
     add_scanned_keys(c, scan, &slice, &list);
@@ -443,7 +451,7 @@ static uint64_t random_order_number(const struct exec *exec, uint32_t shard, str
 {
     ASSERT(shard < exec->shard_count);
     uint64_t low = first_order_number(exec, shard);
-    uint64_t high = (uint64_t)(slot_map_range(exec->slot_map, shard).last + 1) << 48;
+    uint64_t high = order_number_after_shard(exec, shard);
     ASSERT(low < high);
     return low + prng_below(prng, high - low);
 }

@@ -20,7 +20,7 @@ static uint32_t shard_of_slot(const struct exec *exec, uint64_t slot)
     return slot < SLOT_COUNT ? slot_map_shard_of_slot(exec->slot_map, (uint16_t)slot) : 0;
 }
 
-/* SCAN begins in the shard of its cursor, and may continue up to the last shard. */
+/* SCAN begins in the shard of its cursor, and may continue up to the last slot. */
 static void plan_scan(const struct exec *exec, const struct queued *command,
                       struct gather_plan *plan)
 {
@@ -35,7 +35,10 @@ static void plan_scan(const struct exec *exec, const struct queued *command,
     plan->rule = GATHER_CURSORS;
     plan->slot_map = exec->slot_map;
     plan->first = shard_of_slot(exec, cursor >> SCAN_CURSOR_HASH_BITS);
-    plan->count = exec->shard_count - plan->first;
+    plan->count = 0;
+    for (uint32_t id = plan->first; id != SLOT_MAP_END;
+         id = slot_map_next_shard(exec->slot_map, id))
+        plan->count++;
     plan->keys_wanted = count < GATHER_SCAN_COUNT_MAX ? count : GATHER_SCAN_COUNT_MAX;
 }
 

@@ -116,9 +116,9 @@ static size_t make_calls_of_plan(struct task *task, const struct queued *command
                                  struct gather_plan plan, struct txn_call *calls)
 {
     size_t count = 0;
-    for (uint32_t i = 0; i < plan.count; i++) {
-        if (includes_shard(task, gather_plan_shard(plan, i)))
-            calls[count++] = make_call(task, gather_plan_shard(plan, i), command);
+    for (uint32_t id = plan.first; id != SLOT_MAP_END; id = gather_plan_next(plan, id)) {
+        if (includes_shard(task, id))
+            calls[count++] = make_call(task, id, command);
     }
     if (count == 0)
         calls[count++] = make_call(task, task->shard->id, command);

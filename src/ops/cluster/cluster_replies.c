@@ -175,7 +175,7 @@ void cluster_reply_slots(struct call *c)
     const struct cluster_state *cluster = call_context(c);
     size_t mark = reply_defer(&c->reply);
     size_t count = 0;
-    for (uint32_t shard = 0; shard < cluster->replicas->shard_count; shard++) {
+    SLOT_MAP_FOR_EACH(cluster->slot_map, shard) {
         uint64_t master = master_of_shard(cluster, shard);
         if (master == 0 || !has_port_for(cluster, c, master))
             continue;
@@ -238,7 +238,7 @@ void cluster_reply_shards(struct call *c)
 {
     const struct cluster_state *cluster = call_context(c);
     reply_array(&c->reply, cluster->replicas->shard_count);
-    for (uint32_t shard = 0; shard < cluster->replicas->shard_count; shard++) {
+    SLOT_MAP_FOR_EACH(cluster->slot_map, shard) {
         struct members voters;
         uint32_t count = list_voters(cluster, shard, &voters);
         reply_map(&c->reply, 2);
@@ -269,7 +269,7 @@ static const struct member *master_of_replica(const struct cluster_state *cluste
 /* Appends the slots of a master as ranges, in the syntax of CLUSTER NODES. */
 static void append_slot_ranges(const struct cluster_state *cluster, uint64_t id, struct buf *out)
 {
-    for (uint32_t shard = 0; shard < cluster->replicas->shard_count; shard++) {
+    SLOT_MAP_FOR_EACH(cluster->slot_map, shard) {
         if (master_of_shard(cluster, shard) != id)
             continue;
         int first = slot_map_range(cluster->slot_map, shard).first,

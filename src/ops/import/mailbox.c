@@ -11,11 +11,13 @@ bool mailbox_init(struct mailbox *mailbox, const struct slot_map *slot_map, int 
     int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (fd < 0)
         return false;
-    *mailbox = (struct mailbox){.slots = mem_zero(slot_map->shard_count * sizeof(*mailbox->slots)),
-                                .slot_map = slot_map,
-                                .count = slot_map->shard_count,
+    uint32_t count = slot_map_table(slot_map)->shard_count;
+    *mailbox = (struct mailbox){.slots = mem_zero(count * sizeof(*mailbox->slots)),
+                                .slot_map = mem_alloc(sizeof(*slot_map)),
+                                .count = count,
                                 .loop_fd = loop_fd,
                                 .thread_fd = fd};
+    *mailbox->slot_map = *slot_map;
     return true;
 }
 
@@ -35,6 +37,7 @@ void mailbox_fini(struct mailbox *mailbox)
         return;
     clear_slots(mailbox);
     mem_free(mailbox->slots);
+    mem_free(mailbox->slot_map);
     (void)close(mailbox->thread_fd);
 }
 

@@ -33,8 +33,8 @@ enum mailbox_order {
 struct mailbox {
     struct mailbox_slot *slots;
     uint32_t count;
-    const struct slot_map *slot_map;
-    _Atomic int order; /* enum mailbox_order */
+    struct slot_map *slot_map; /* a copy, because the loop may change the map of the node */
+    _Atomic int order;         /* enum mailbox_order */
     /* The directive import-skip-unsupported. An attempt may run for weeks, so it uses no copy. */
     atomic_bool skips_unsupported;
     /* All voters have had appendfsync always since the attempt began. */
@@ -43,7 +43,7 @@ struct mailbox {
     int loop_fd, thread_fd; /* the eventfds that wake the two threads */
 };
 
-/* Borrows the map and loop_fd. Returns false if the process has no descriptor left. */
+/* Copies the map, and borrows loop_fd. Returns false if the process has no descriptor left. */
 MUST_USE bool mailbox_init(struct mailbox *mailbox, const struct slot_map *slot_map, int loop_fd);
 void mailbox_fini(struct mailbox *mailbox); /* A zeroed struct is legal. */
 

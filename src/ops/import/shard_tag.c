@@ -6,7 +6,7 @@
 
 struct shard_tag shard_tag_find(const struct slot_map *map, uint32_t shard)
 {
-    ASSERT(shard < map->shard_count);
+    ASSERT(shard < slot_map_table(map)->shard_count);
     struct shard_tag tag = {.shard = shard, .text = "{"};
     char digits[NUMBER_INTEGER_SIZE_MAX];
     struct bytes number;

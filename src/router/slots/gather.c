@@ -3,16 +3,18 @@
 #include "base/codec/hex.h"
 #include "base/codec/slot.h"
 #include "base/util/number.h"
-#include "router/slots/slot_map.h"
 
 /* The text of a digest has hexadecimal numbers of this many digits; the last one is shorter. Each
  * number is a sum over the keys, which wraps around (exec/commands/debug_digest.h). */
 enum { DIGEST_LANE_DIGITS = 16 };
 
-uint32_t gather_plan_shard(struct gather_plan plan, uint32_t position)
+uint32_t gather_plan_next(struct gather_plan plan, uint32_t shard)
 {
-    ASSERT(position < plan.count && plan.count <= plan.shard_count);
-    return (plan.first + position) % plan.shard_count;
+    ASSERT(plan.count > 0 && plan.count <= plan.shard_count);
+    if (plan.rule == GATHER_CURSORS)
+        return slot_map_next_shard(plan.slot_map, shard);
+    bool is_last = shard == (plan.first + plan.count - 1) % plan.shard_count;
+    return is_last ? SLOT_MAP_END : (shard + 1) % plan.shard_count;
 }
 
 static void add_elements(struct gather *gather, size_t count, struct bytes elements)
@@ -47,7 +49,9 @@ static bool add_by_type(struct gather *gather, struct bytes reply)
 }
 
 /* A cursor has the slot at which the scan continues. A later shard whose keys
- * would exceed keys_wanted is left to the next call, because the cursor is still at its start. */
+ * would exceed keys_wanted is left to the next call, because the cursor is still at its start.
+ * The next shard begins at its first slot, so it is used only if the cursor is there. A leader that
+ * has applied more splits than this node, or fewer, may end at another slot. */
 static bool add_cursor_and_keys(struct gather *gather, uint32_t shard, struct bytes reply)
 {
     struct bytes text;
@@ -64,8 +68,8 @@ static bool add_cursor_and_keys(struct gather *gather, uint32_t shard, struct by
     gather->cursor = cursor;
     add_elements(gather, count, reply);
     return gather->element_count >= gather->plan.keys_wanted ||
-           slot_map_shard_of_slot(gather->plan.slot_map,
-                                  (uint16_t)(cursor >> SCAN_CURSOR_HASH_BITS)) <= shard;
+           cursor >> SCAN_CURSOR_HASH_BITS !=
+               slot_map_range(gather->plan.slot_map, shard).last + 1U;
 }
 
 static unsigned value_of_digit(uint8_t digit)
@@ -116,7 +120,7 @@ static void add_minima(struct gather *gather, struct bytes reply)
 
 bool gather_add(struct gather *gather, uint32_t shard, struct bytes reply)
 {
-    bool is_last = shard == gather_plan_shard(gather->plan, gather->plan.count - 1);
+    bool is_last = gather_plan_next(gather->plan, shard) == SLOT_MAP_END;
     if (reply.size == 0)
         return is_last;
     if (resp_is_error(reply)) {

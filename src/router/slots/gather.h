@@ -4,6 +4,7 @@
 
 #include "base/resp/resp_reader.h"
 #include "base/resp/resp_reply.h"
+#include "router/slots/slot_map.h"
 
 /* The option COUNT of SCAN. A larger COUNT has the same effect as the maximum. */
 enum { GATHER_SCAN_COUNT_DEFAULT = 10, GATHER_SCAN_COUNT_MAX = 100000 };
@@ -24,11 +25,12 @@ enum gather_rule {
     GATHER_MINIMA,
 };
 
-/* The command needs `count` shards, from `first` on. Shard 0 follows the last shard. */
+/* The command needs `count` shards, from `first` on. They are in the order of their ids, in which
+ * shard 0 follows the last shard. For GATHER_CURSORS, they are in the order of their slots. */
 struct gather_plan {
     enum gather_rule rule;
     uint32_t first, count;
-    uint32_t shard_count; /* of the cluster */
+    uint32_t shard_count; /* of the cluster, when the plan was made */
     /* For GATHER_CURSORS: the result is complete with so many keys; the shards of the cursors. */
     size_t keys_wanted;
     const struct slot_map *slot_map;
@@ -45,8 +47,8 @@ struct gather {
     struct buf last;      /* the last reply of any other type, or the sum of the digests */
 };
 
-/* Returns the shard at this position of the plan. */
-uint32_t gather_plan_shard(struct gather_plan plan, uint32_t position);
+/* Returns the shard that follows `shard` in the plan; SLOT_MAP_END after the last one. */
+uint32_t gather_plan_next(struct gather_plan plan, uint32_t shard);
 
 /* Adds the reply of a shard. Returns true if the result is complete: after the last shard of the
  * plan, after an error, and if the rule needs no further shard. */

@@ -14,13 +14,22 @@ struct slot_range slot_map_initial_range(uint32_t shard_count, uint32_t shard)
 
 void slot_map_init(struct slot_map *map, uint32_t shard_count, const struct slot_rules *rules)
 {
-    ASSERT(shard_count > 0);
-    map->shard_count = shard_count;
+    struct slot_table table = {.shard_count = shard_count};
+    for (uint32_t shard = 0; shard < shard_count; shard++)
+        table.ranges[shard] = slot_map_initial_range(shard_count, shard);
     map->rules = rules;
-    for (uint32_t shard = 0; shard < shard_count; shard++) {
-        struct slot_range range = slot_map_initial_range(shard_count, shard);
-        map->ranges[shard] = range;
-        for (uint32_t slot = range.first; slot <= range.last; slot++)
+    slot_map_set_table(map, &table);
+}
+
+void slot_map_set_table(struct slot_map *map, const struct slot_table *table)
+{
+    uint32_t slot_count = 0;
+    map->table = *table;
+    for (uint32_t shard = 0; shard < table->shard_count; shard++) {
+        struct slot_range range = table->ranges[shard];
+        ASSERT(range.first <= range.last && range.last < SLOT_COUNT);
+        for (uint32_t slot = range.first; slot <= range.last; slot++, slot_count++)
             map->owners[slot] = (uint16_t)shard;
     }
+    ASSERT(slot_count == SLOT_COUNT);
 }

@@ -1,20 +1,33 @@
 /* Which shard owns which slots. A node has one map, and no other code computes this. Each shard has
- * one consecutive range of slots. The map does not change, so any thread may read it. */
+ * one consecutive range of slots. After a split, the order of the ids is not that of the slots.
+ *
+ * Only the loop may use the map of a node, because slot_map_set_table changes it. Another thread
+ * needs a copy of the struct, or uses only `rules`, which never change. */
 #pragma once
 
-#include "base/codec/slot.h"
 #include "base/codec/split_rows.h"
 #include "raft/group/shard_set.h"
 
+_Static_assert((int)SLOT_TABLE_SHARDS_MAX == (int)SHARD_SET_MAX, "each shard has a range");
+
+#define SLOT_MAP_END UINT32_MAX
+
 struct slot_map {
-    uint32_t shard_count;
     const struct slot_rules *rules; /* for the slot of a key; borrowed; may be NULL */
-    struct slot_range ranges[SHARD_SET_MAX];
+    struct slot_table table;
     uint16_t owners[SLOT_COUNT];
 };
 
 /* Makes the map of a new cluster. O(slots). */
 void slot_map_init(struct slot_map *map, uint32_t shard_count, const struct slot_rules *rules);
+
+/* Copies the table, which must have each slot once. O(slots). */
+void slot_map_set_table(struct slot_map *map, const struct slot_table *table);
+
+static inline const struct slot_table *slot_map_table(const struct slot_map *map)
+{
+    return &map->table;
+}
 
 /* Returns the slots of a shard in a new cluster. The ranges are in the order of the shards, and
  * their sizes differ by one at most. */
@@ -23,7 +36,8 @@ struct slot_range slot_map_initial_range(uint32_t shard_count, uint32_t shard);
 static inline uint32_t slot_map_shard_of_slot(const struct slot_map *map, uint16_t slot)
 {
     ASSERT(slot < SLOT_COUNT);
-    return map->shard_count == 1 ? 0 : map->owners[slot]; /* One shard needs no cache miss. */
+    /* One shard needs no cache miss. */
+    return map->table.shard_count == 1 ? 0 : map->owners[slot];
 }
 
 static inline uint32_t slot_map_shard_of_key(const struct slot_map *map, struct bytes key)
@@ -33,6 +47,18 @@ static inline uint32_t slot_map_shard_of_key(const struct slot_map *map, struct 
 
 static inline struct slot_range slot_map_range(const struct slot_map *map, uint32_t shard)
 {
-    ASSERT(shard < map->shard_count);
-    return map->ranges[shard];
+    ASSERT(shard < map->table.shard_count);
+    return map->table.ranges[shard];
 }
+
+/* Returns the shard whose slots follow those of this shard, or SLOT_MAP_END. */
+static inline uint32_t slot_map_next_shard(const struct slot_map *map, uint32_t shard)
+{
+    uint16_t last = slot_map_range(map, shard).last;
+    return last == SLOT_COUNT - 1 ? SLOT_MAP_END : map->owners[last + 1];
+}
+
+/* Visits the ids of the shards in the order of their slots. */
+#define SLOT_MAP_FOR_EACH(map, id)                                                                 \
+    for (uint32_t id = slot_map_shard_of_slot(map, 0); id != SLOT_MAP_END;                         \
+         id = slot_map_next_shard(map, id))

@@ -514,7 +514,7 @@ static bool continue_gathering(struct session *session, const struct origin_answ
     if (gather_add(&forwarded->gather, forwarded->shard, reply_of_answer(answer)))
         return false;
     bool is_wait = forwarded->gather.plan.rule == GATHER_MINIMA;
-    uint32_t next = (forwarded->shard + 1) % forwarded->gather.plan.shard_count;
+    uint32_t next = gather_plan_next(forwarded->gather.plan, forwarded->shard);
     while (is_wait && !has_written(session, next))
         next++;
     send_and_wait(session, next);
