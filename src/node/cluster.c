@@ -147,8 +147,8 @@ bool node_open_peers(struct node *node, struct buf *error)
 
 /* ---- receiving ---- */
 
-/* True if this node has the shard. Another node may send any number, so the number is checked
- * before it is used as an index (L11). */
+/* True if this node has the shard. Another node may have applied a split before this one, or may
+ * send any number (L11). */
 static bool is_valid_shard(const struct node *node, uint32_t group)
 {
     return group < node->shard_count;
@@ -276,6 +276,8 @@ static void handle_input(struct node *node, struct peers_input *input)
     case PEERS_IN_STREAM_STOP:
         if (is_valid_shard(node, input->stream.group))
             snapshots_handle_input(node->snapshots, node->now.boot_us, input);
+        else if (input->kind == PEERS_IN_STREAM_OPEN) /* The leader offers the snapshot again. */
+            peers_stream_stop(node->peers, input->node, input->stream.stream, false);
         break;
     }
 }

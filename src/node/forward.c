@@ -36,8 +36,8 @@ void node_open_forwarding(struct node *node)
         .node = node_id(node),
     };
     node->forward_links = forward_links_new(&links);
-    if (node->shard_count > 1)
-        exec_connect_transactions(node->exec, links.rpc);
+    /* Also with one shard, because other nodes may apply the first split earlier. */
+    exec_connect_transactions(node->exec, links.rpc);
 }
 
 /* To be called after the server and exec were freed, because both use the origin node. */
@@ -69,8 +69,7 @@ void node_send_forwarded(struct node *node)
         return;
     exchange_causal_time(node);
     forward_links_send(node->forward_links);
-    if (node->shard_count > 1)
-        exec_send_transaction_messages(node->exec);
+    exec_send_transaction_messages(node->exec);
 }
 
 static struct origin_trouble find_trouble(const struct node *node, const struct shard *shard)

@@ -355,7 +355,11 @@ static struct session *find_session(void *ctx, struct txn_id id)
 
 static uint64_t find_leader(void *ctx, uint32_t shard)
 {
-    return coordinators_find_leader(ctx, shard).node;
+    struct coordinators *coordinators = ctx;
+    /* A row may name the shard of a split that this node has not applied yet. */
+    return shard < coordinators->exec->shard_count
+               ? coordinators_find_leader(coordinators, shard).node
+               : 0;
 }
 
 struct participants_coordinators coordinators_for_participants(struct coordinators *coordinators)

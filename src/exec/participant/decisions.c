@@ -207,15 +207,15 @@ static void report(struct decisions *decisions, struct decision *decision)
         set_state(decisions, decision, DECISION_DELETABLE);
 }
 
-/* Positions of shards that do not exist are left out (L11). */
-static void set_positions(const struct decisions *decisions, struct decision *decision,
-                          struct bytes positions, uint64_t index)
+/* Positions of shards that cannot exist are left out (L11). Others may come from a split that this
+ * node has not applied yet, and the D row must stay until they have finished. */
+static void set_positions(struct decision *decision, struct bytes positions, uint64_t index)
 {
     struct txn_position position;
     buf_clear(&decision->unfinished);
     buf_clear(&decision->positions);
     while (txn_position_next(&positions, &position)) {
-        if (position.shard < decisions->exec->shard_count)
+        if (position.shard < EXEC_SHARDS_MAX)
             txn_position_append(&decision->unfinished, position);
     }
     buf_append(&decision->positions, buf_bytes(&decision->unfinished));
@@ -274,7 +274,7 @@ void decisions_propose(struct decisions *decisions, struct txn_id id, struct byt
     struct decision *decision = add_decision(decisions, id);
     if (!NODE_MUTANT(txn_report_before_commit))
         return;
-    set_positions(decisions, decision, positions, es->cache->open_index);
+    set_positions(decision, positions, es->cache->open_index);
     report(decisions, decision);
 }
 
@@ -284,7 +284,7 @@ void decisions_apply_put(struct decisions *decisions, struct txn_id id, struct b
     struct exec *exec = decisions->exec;
     struct decision *decision = find_decision(decisions, id);
     decision = decision != NULL ? decision : add_decision(decisions, id);
-    set_positions(decisions, decision, positions, index);
+    set_positions(decision, positions, index);
     set_state(decisions, decision, DECISION_REPORTED);
     if (id.shard == 0)
         decision->rollout = catalog_owner_track_rollout(exec->catalog_owner, exec->now.boot_us);

@@ -142,8 +142,7 @@ void dependencies_apply(struct dependencies *dependencies, uint32_t shard, const
 {
     struct shard_dependencies *own = &dependencies->shards[shard];
     struct txn_id id;
-    if (!txn_row_key_decode(row->key, ROW_KIND_DEPENDENCY, &id) ||
-        id.shard >= dependencies->exec->shard_count)
+    if (!txn_row_key_decode(row->key, ROW_KIND_DEPENDENCY, &id) || id.shard >= EXEC_SHARDS_MAX)
         return;
     struct dependency *known = find_or_add(own, dependency_of_id(id));
     if (row->op == ROW_DELETE || row->value.size != VALUE_SIZE) {
@@ -202,7 +201,7 @@ static void propose_index(const struct shard_dependencies *own, struct exec_shar
 /* Returns whether this node has the entry that an applied row names. */
 static bool is_present(const struct exec *exec, const struct dependency *row)
 {
-    return row->on.run.last_index != 0 &&
+    return row->on.run.last_index != 0 && row->on.shard < exec->shard_count &&
            !lineage_lacks_run(shard_lineage(exec->shards[row->on.shard].shard), row->on.run);
 }
 
@@ -282,6 +281,8 @@ bool dependencies_refute_abort(struct dependencies *dependencies, struct exec_sh
  * another history. Otherwise asks the leader. */
 static bool is_newer_than(struct exec *exec, uint32_t shard, uint64_t time_us)
 {
+    if (shard >= exec->shard_count) /* This node has not applied the split yet. */
+        return false;
     if (freshness_time_us(exec, shard) > time_us)
         return shard_is_verified(exec->shards[shard].shard);
     (void)freshness_request_time(exec, shard, time_us + 1);

@@ -453,7 +453,8 @@ void participant_apply_put(struct participants *participants, struct exec_shard 
 {
     struct txn_prepared prepared;
     struct participant *participant = participant_find(participants, id, es->id);
-    if (!txn_prepared_decode(value, &prepared) || id.shard >= es->exec->shard_count) {
+    /* The first shard may come from a split that this node has not applied yet. */
+    if (!txn_prepared_decode(value, &prepared) || id.shard >= EXEC_SHARDS_MAX) {
         log_write_limited(es->exec->log, es->exec->now.boot_us, LOG_LEVEL_WARNING,
                           "Shard %u: the row of a prepared transaction is damaged, and is ignored",
                           es->id);

@@ -173,12 +173,28 @@ static bool handle_outcome(struct participants *participants, uint64_t node,
     return true;
 }
 
+/* The sender has applied a split that this node has not. A coordinator has no timeout, so its
+ * requests are refused. All other messages are repeated. Returns false if no split explains it. */
+static bool handle_message_of_unknown_shard(const struct participants *participants, uint64_t node,
+                                            const struct txn_message *message)
+{
+    if (message->shard >= EXEC_SHARDS_MAX || message->id.shard >= EXEC_SHARDS_MAX)
+        return false;
+    struct txn_message refusal = {.kind = message->kind == TXN_STEP ? TXN_RESULT : TXN_VOTE,
+                                  .id = message->id,
+                                  .shard = message->shard,
+                                  .status = TXN_LOST};
+    if (message->kind == TXN_STEP || message->kind == TXN_PREPARE)
+        (void)txn_wire_send(participants->wire, node, &refusal);
+    return true;
+}
+
 static bool handle_message(void *ctx, uint64_t node, const struct txn_message *message)
 {
     struct participants *participants = ctx;
     if (message->shard >= participants->exec->shard_count ||
         message->id.shard >= participants->exec->shard_count)
-        return false;
+        return handle_message_of_unknown_shard(participants, node, message);
     switch (message->kind) {
     case TXN_STEP:
         return handle_step(participants, node, message);

@@ -428,7 +428,7 @@ static struct request *next_finished_request(struct exec *exec)
  * transaction whose leaders are on this node needs a new turn only to wait for a log entry. */
 static bool has_ready_request(struct exec *exec)
 {
-    if (exec->shard_count > 1 && list_is_empty(&exec->queues.ready))
+    if (list_is_empty(&exec->queues.ready))
         (void)txn_wire_deliver(exec->txn_wire);
     return !list_is_empty(&exec->queues.ready);
 }

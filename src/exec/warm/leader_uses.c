@@ -81,12 +81,12 @@ static enum rpc_outcome answer_request(void *ctx, const struct rpc_message *requ
     struct key_uses_cursor cursor = read_cursor(&fields);
     struct key_uses_filter filter = {.idle_max = read_u32(&fields), .score_max = UINT64_MAX};
     uint64_t last_stamp = read_u64(&fields);
-    if (!fields_are_complete(&fields) || shard >= exec->shard_count ||
+    if (!fields_are_complete(&fields) || shard >= EXEC_SHARDS_MAX ||
         !key_uses_cursor_is_valid(cursor))
         return RPC_MALFORMED;
-    const struct exec_shard *es = &exec->shards[shard];
+    const struct exec_shard *es = shard < exec->shard_count ? &exec->shards[shard] : NULL;
     put_u64(answer, number);
-    if (!exec_leads(es) || exec_is_lent(es))
+    if (es == NULL || !exec_leads(es) || exec_is_lent(es))
         return RPC_ANSWERED;
     if (is_at_beginning(cursor) && filter.idle_max != UINT32_MAX &&
         last_stamp == background_use_stamp(es))

@@ -72,9 +72,10 @@ static enum rpc_outcome receive_request(void *ctx, const struct rpc_message *req
     uint32_t id = read_u32(&fields);
     uint64_t time_us = read_u64(&fields);
     (void)answer;
-    if (!fields_are_complete(&fields) || id >= marks->options.replicas->shard_count)
+    if (!fields_are_complete(&fields) || id >= SHARD_SET_MAX)
         return RPC_MALFORMED;
-    raise_request(marks, &marks->shards[id].requested_us, time_us);
+    if (id < marks->options.replicas->shard_count) /* Otherwise the request is repeated. */
+        raise_request(marks, &marks->shards[id].requested_us, time_us);
     return RPC_ANSWERED;
 }
 

@@ -1,5 +1,6 @@
 #include "router/forward/forward_server.h"
 
+#include "base/codec/split_rows.h"
 #include "base/util/hash_index.h"
 #include "base/util/list.h"
 #include "base/util/mem.h"
@@ -434,8 +435,10 @@ void forward_server_delete_receipts(struct forward_server *server, uint32_t shar
 
 static bool handle_reads(struct forward_server *server, const struct forward_message *message)
 {
-    if (message->shard >= server->shard_count || !read_sample_is_valid(message->payload))
+    if (message->shard >= SLOT_TABLE_SHARDS_MAX || !read_sample_is_valid(message->payload))
         return false;
+    if (message->shard >= server->shard_count)
+        return true;
     struct forward_server_shard *shard = &server->shards[message->shard];
     if (shard->term != 0 && shard->reads.size + message->payload.size <= READ_SAMPLES_KEPT_MAX)
         buf_append(&shard->reads, message->payload);
@@ -537,8 +540,12 @@ bool forward_server_receive(struct forward_server *server, uint64_t node,
     bool is_for_leader = message->kind == FORWARD_ENTER || message->kind == FORWARD_REQUEST ||
                          message->kind == FORWARD_UNBLOCK || message->kind == FORWARD_CONFIRM ||
                          message->kind == FORWARD_OPEN || message->kind == FORWARD_UNWATCH;
-    if (!is_for_leader || message->shard >= server->shard_count || message->epoch == 0)
+    if (!is_for_leader || message->shard >= SLOT_TABLE_SHARDS_MAX || message->epoch == 0)
         return false;
+    /* This node has not applied the split yet. So it can lead the shard only in a later term than
+     * that of the message, and the origin enters again in that term. */
+    if (message->shard >= server->shard_count)
+        return true;
     if (message->kind == FORWARD_ENTER) {
         bool is_valid = message->incarnation != 0 && message->term != 0;
         if (is_valid)

@@ -779,8 +779,8 @@ static void messages_that_a_participant_finds_malformed_are_counted(void **state
     }
     const struct txn_id id = begin_attempt(p, 0)->id;
     const struct txn_message messages[] = {
-        {.kind = TXN_OUTCOME, .id = id, .shard = OTHER}, /* only this one is valid */
-        {.kind = TXN_OUTCOME, .id = id, .shard = 2},
+        {.kind = TXN_OUTCOME, .id = id, .shard = 2}, /* only this one is valid, after a split */
+        {.kind = TXN_OUTCOME, .id = id, .shard = EXEC_SHARDS_MAX},
         {.kind = TXN_OUTCOME, .id = id, .shard = OTHER, .payload = BYTES_LITERAL("x")},
         {.kind = TXN_STEP, .id = id, .shard = OTHER, .payload = BYTES_LITERAL("x")}};
     for (size_t i = 0; i < COUNT_OF(messages); i++) {
