@@ -7,6 +7,7 @@
 #include "commands/lua/engine.h"
 #include "data/keyspace/cache_unfinished.h"
 #include "data/keyspace/catalog.h"
+#include "data/keyspace/watch.h"
 #include "exec/background/background.h"
 #include "exec/background/own_request.h"
 #include "exec/catalog/functions.h"
@@ -23,6 +24,7 @@
 #include "exec/request/dispatch.h"
 #include "exec/request/over_shards.h"
 #include "exec/state/events.h"
+#include "exec/state/loan.h"
 #include "exec/state/state.h"
 #include "exec/task/faults.h"
 #include "exec/task/lend.h"
@@ -171,27 +173,37 @@ static bool restore_metadata(struct exec_shard *es, struct buf *error)
 
 /* ---- creating and freeing an exec ---- */
 
+/* The state of the other components begins as zero. */
+static void add_shard_to_components(struct exec_shard *es)
+{
+    loader_add_shard(es);
+    paging_add_shard(es);
+    participants_add_shard(es->exec->participants, es->id);
+}
+
 static void create_components(struct exec *exec, const struct exec_options *options)
 {
     struct catalog *catalog = exec_catalog(exec);
-    exec->loader = loader_new(exec->shard_count);
-    exec->freshness = freshness_new(exec->shard_count);
+    exec->loader = loader_new();
+    exec->freshness = freshness_new();
     exec->scripts = script_engine_new();
     exec->catalog_owner = catalog_owner_new(catalog);
     exec->stored_scripts = stored_scripts_new(exec->catalog_owner, catalog, exec->scripts);
     exec->functions = functions_new(exec->catalog_owner, catalog, exec->scripts);
-    exec->paging = paging_new(exec);
+    exec->paging = paging_new();
     exec->tasks = tasks_new();
-    exec->background = background_new(exec->shard_count);
+    exec->background = background_new();
     exec->warm = warm_new(exec, &options->warm);
     exec->txn_wire = txn_wire_new(&exec->causal_us);
-    exec->remote_waiters = remote_waiters_new(exec->shard_count);
+    exec->remote_waiters = remote_waiters_new();
     exec->chains = chains_new(exec);
     exec->coordinators = coordinators_new(exec, exec->txn_wire);
     struct participants_coordinators coordinators =
         coordinators_for_participants(exec->coordinators);
     coordinators.find_internal_command = over_shards_find_step_command;
     exec->participants = participants_new(exec, exec->txn_wire, coordinators);
+    for (uint32_t id = 0; id < exec->shard_count; id++)
+        add_shard_to_components(&exec->shards[id]);
 }
 
 static bool restore_shard(struct exec_shard *es, struct buf *error)
@@ -223,6 +235,34 @@ bool exec_new(struct exec **out, const struct exec_options *options, struct buf 
             return false;
     }
     return true;
+}
+
+/* If the shard has lost slots, its requests are admitted again, and its watches fail, because it
+ * would not see the changes of these keys. */
+static void update_slots(struct exec_shard *es)
+{
+    struct slot_range slots = slot_map_range(es->exec->slot_map, es->id);
+    loan_take_back(es);
+    if (slots.first == es->cache->first_slot && slots.last == es->cache->last_slot)
+        return;
+    exec_activate(es);
+    cache_set_slots(es->cache, slots.first, slots.last);
+    watch_notify_all(es->watches);
+    block_wake_all(es);
+    schedule_wake_shard_queue(es);
+}
+
+void exec_add_shard(struct exec *exec, uint32_t shard)
+{
+    ASSERT(exec->env.context == NULL && shard == exec->shard_count);
+    struct exec_shard *es = exec_state_add_shard(exec);
+    ASSERT(shard_has_lost_rows(es->shard) || shard_applied_index(es->shard) == 0);
+    add_shard_to_components(es);
+    activity_begin_visit(es);
+    for (uint32_t id = 0; id < shard; id++)
+        update_slots(&exec->shards[id]);
+    exec_set_limits(exec, exec->limits);
+    coordinators_repeat_attempts(exec->coordinators);
 }
 
 void exec_connect_transactions(struct exec *exec, struct rpc *rpc)
@@ -265,7 +305,7 @@ void exec_free(struct exec *exec)
     script_engine_free(exec->scripts);
     coordinators_free(exec->coordinators);
     txn_wire_free(exec->txn_wire);
-    remote_waiters_free(exec->remote_waiters);
+    remote_waiters_free(exec);
     chains_free(exec->chains);
     freshness_free(exec->freshness);
     loader_free(exec);

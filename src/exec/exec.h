@@ -26,6 +26,13 @@ void exec_apply_catalog(struct exec *exec);
 MUST_USE bool exec_new(struct exec **out, const struct exec_options *options, struct buf *error);
 void exec_free(struct exec *exec); /* No job and no task may be active. NULL is legal. */
 
+/* Adds the shard with the next free id, which has no rows yet (leadership_handle_snapshot). The
+ * other shards get their slots from the map; this blocks until all lent shards are returned.
+ * Blocked requests follow their keys, the watches of a smaller shard fail, and transactions and
+ * reads of the whole database start again. REQUIRES: the replicas and the map have the
+ * shard, and no request is running. */
+void exec_add_shard(struct exec *exec, uint32_t shard);
+
 /* Writes the list of the keys in memory for the next start. Blocks. REQUIRES: no job is active. */
 void exec_save_warm_keys(struct exec *exec);
 

@@ -195,8 +195,10 @@ static void apply_entry(struct exec_shard *es, const struct entry *entry)
         apply_own_entry(es, entry, rows);
     else
         apply_entry_of_other_leader(es, entry, rows);
-    bool has_transactions =
-        es->exec->shard_count > 1 && participants_apply_rows(es->exec->participants, es, rows);
+    if (es->exec->shard_count == 1 && rows_are_split(rows))
+        es->exec->has_applied_split = true;
+    bool has_transactions = (es->exec->shard_count > 1 || es->exec->has_applied_split) &&
+                            participants_apply_rows(es->exec->participants, es, rows);
     if (es->exec->origin != NULL)
         origin_apply_entry(es->exec->origin, es->id, entry->index, rows);
     bool is_flush_reported = has_transactions && txn_positions_note(es, entry->index, rows);

@@ -4,6 +4,7 @@
 
 #include "base/os/clock.h"
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "exec/exec.h"
 #include "exec/request/dispatch.h"
 #include "exec/state/block.h"
@@ -118,7 +119,7 @@ void node_close_components(struct node *node)
     if (stopping_has_settled(node->stopping))
         wal_shorten(node->wal);
     wal_free(node->wal);
-    mem_free(node->published);
+    stable_array_free(node->published);
     stopping_free(node->stopping);
     metrics_free(node->metrics);
     command_table_free(node->table);

@@ -151,7 +151,7 @@ bool node_open_peers(struct node *node, struct buf *error)
  * send any number (L11). */
 static bool is_valid_shard(const struct node *node, uint32_t group)
 {
-    return group < node->shard_count;
+    return group < node->replicas.shard_count;
 }
 
 /* Resets the state of a channel when its link is closed: Raft probes the logs again, and
@@ -159,7 +159,8 @@ static bool is_valid_shard(const struct node *node, uint32_t group)
 static void handle_link_down(struct node *node, const struct peers_input *input)
 {
     ASSERT(input->kind == PEERS_IN_LINK_DOWN && input->node != node_id(node));
-    for (uint32_t id = 0; input->link.channel == PEERS_APPEND && id < node->shard_count; id++)
+    for (uint32_t id = 0; input->link.channel == PEERS_APPEND && id < node->replicas.shard_count;
+         id++)
         shard_handle_link_down(node_shard(node, id), input->node);
     if (input->link.channel == PEERS_CONTROL)
         origin_handle_lost_node(node->origin, input->node);
@@ -173,7 +174,8 @@ static void handle_link_down(struct node *node, const struct peers_input *input)
  * acknowledged, so its answers must not count. */
 static bool is_from_member(const struct node *node, uint32_t group, const struct peers_input *input)
 {
-    ASSERT(group < node->shard_count); /* The caller has checked the received number (L11). */
+    ASSERT(group <
+           node->replicas.shard_count); /* The caller has checked the received number (L11). */
     const struct members *members = shard_members(node_shard(node, group));
     if (NODE_MUTANT(replaced_disks_count))
         return true;
@@ -356,7 +358,8 @@ static void log_role_change(struct node *node, uint32_t id, const struct raft_re
         return;
     node->published[id].pre_vote_term = pre_vote_term;
     ASSERT(ready->role != RAFT_LEADER || ready->leader == node_id(node));
-    enum log_level level = node->shard_count > QUIET_SHARDS ? LOG_LEVEL_VERBOSE : LOG_LEVEL_NOTICE;
+    enum log_level level =
+        node->replicas.shard_count > QUIET_SHARDS ? LOG_LEVEL_VERBOSE : LOG_LEVEL_NOTICE;
     unsigned long long term = ready->term, leader = ready->leader;
     if (ready->role == RAFT_LEADER)
         log_write(node->log, level, "Shard %u: this node is the leader in term %llu", id, term);
@@ -422,8 +425,8 @@ static void handle_raft_output(struct node *node, uint32_t id)
 void node_handle_raft_output(struct node *node)
 {
     uint32_t first = node->replicas.active_set == NULL ? 0 : node->replicas.active_set->first;
-    for (uint32_t id = active_set_next_ticking(&node->replicas, first); id < node->shard_count;
-         id = active_set_next_ticking(&node->replicas, id + 1))
+    for (uint32_t id = active_set_next_ticking(&node->replicas, first);
+         id < node->replicas.shard_count; id = active_set_next_ticking(&node->replicas, id + 1))
         handle_raft_output(node, id);
     for (uint32_t id = active_set_next_ticking(&node->replicas, 0); id < first;
          id = active_set_next_ticking(&node->replicas, id + 1))
@@ -452,7 +455,7 @@ static void find_client_address(const struct node *node, uint32_t id, uint64_t l
                                 char out[static PEERS_HOST_SIZE + 8])
 {
     /* A node that redirected clients to itself would send them in a circle. */
-    ASSERT(id < node->shard_count && leader != node_id(node));
+    ASSERT(id < node->replicas.shard_count && leader != node_id(node));
     const struct member *member = members_find(shard_members(node_shard(node, id)), leader);
     struct peers_status status;
     out[0] = 0;
@@ -522,7 +525,7 @@ static void check_health(struct node *node)
 {
     if (!health_step(node->health, node->now.boot_us))
         return;
-    for (uint32_t id = 0; id < node->shard_count; id++) {
+    for (uint32_t id = 0; id < node->replicas.shard_count; id++) {
         struct health_stall stall = health_find_stall(node->health, id);
         gate_set_stall(node->exec, id,
                        (struct exec_stall){stall.reason, stall.is_commit, stall.is_cut_off});

@@ -18,12 +18,11 @@ enum {
 
 /* Returns the number of files that the server itself needs, as an upper bound. If the limit is too
  * low, the start must fail, and not the log later when it needs its next segment. */
-static uint64_t count_own_files(const struct config *config)
+static uint64_t count_own_files(const struct config *config, uint32_t shard_count)
 {
-    ASSERT(config->shards > 0);
+    ASSERT(shard_count > 0);
     return OWN + ports_count_descriptors(config) + PER_IO_THREAD * (uint64_t)config->io_threads +
-           PER_SHARD * (uint64_t)config->shards +
-           (config->cluster_secret[0] == 0 ? 0 : PER_CLUSTER);
+           PER_SHARD * (uint64_t)shard_count + (config->cluster_secret[0] == 0 ? 0 : PER_CLUSTER);
 }
 
 static uint64_t count_blob_files(uint64_t limit)
@@ -41,22 +40,43 @@ uint32_t node_blob_files_max(const struct config *config)
 /* Returns how many clients are possible with this limit of open files. If the limit is small,
  * LevelDB opens fewer tables and there are fewer blob files, so that files are left for
  * clients. */
-static uint64_t count_possible_clients(const struct config *config, uint64_t limit)
+static uint64_t count_possible_clients(const struct config *config, uint32_t shard_count,
+                                       uint64_t limit)
 {
     uint64_t tables = limit / TABLES_SHARE;
-    uint64_t own = count_own_files(config) + count_blob_files(limit) +
+    uint64_t own = count_own_files(config, shard_count) + count_blob_files(limit) +
                    (tables < TABLES_MAX ? tables : TABLES_MAX);
     return limit > own ? limit - own : 0;
 }
 
-bool node_limit_clients(struct config *config, struct log *log)
+static uint64_t count_wanted_files(const struct config *config, uint32_t shard_count)
 {
     ASSERT(config->maxclients > 0);
-    uint64_t wanted =
-        (uint64_t)config->maxclients + count_own_files(config) + TABLES_MAX + BLOB_FILES_MAX;
+    return (uint64_t)config->maxclients + count_own_files(config, shard_count) + TABLES_MAX +
+           BLOB_FILES_MAX;
+}
+
+static void limit_clients(struct config *config, struct log *log, uint64_t clients, uint64_t wanted,
+                          uint64_t limit)
+{
+    int64_t configured = config->maxclients;
+    config_limit_clients(config, clients < UINT32_MAX ? (int64_t)clients : UINT32_MAX);
+    if (config->maxclients == configured)
+        return;
+    log_write(
+        log, LOG_LEVEL_WARNING,
+        "maxclients has been reduced from %lld to %lld, because it needs %llu open files and the "
+        "limit is %llu. To allow more clients, raise the limit (ulimit -n)",
+        (long long)configured, (long long)config->maxclients, (unsigned long long)wanted,
+        (unsigned long long)limit);
+}
+
+bool node_limit_clients(struct config *config, struct log *log)
+{
+    uint64_t wanted = count_wanted_files(config, (uint32_t)config->shards);
     uint64_t limit = descriptors_raise_limit(wanted);
     /* The server can work with fewer clients, but not with fewer files of its own. */
-    uint64_t clients = count_possible_clients(config, limit);
+    uint64_t clients = count_possible_clients(config, (uint32_t)config->shards, limit);
     if (clients == 0) {
         log_write(log, LOG_LEVEL_WARNING,
                   "Cannot start: the limit of open files is %llu, which is too low. Raise it "
@@ -64,15 +84,14 @@ bool node_limit_clients(struct config *config, struct log *log)
                   (unsigned long long)limit);
         return false;
     }
-    int64_t configured = config->maxclients;
-    config_limit_clients(config, clients < UINT32_MAX ? (int64_t)clients : UINT32_MAX);
-    if (config->maxclients == configured)
-        return true;
-    log_write(
-        log, LOG_LEVEL_WARNING,
-        "maxclients has been reduced from %lld to %lld, because it needs %llu open files and the "
-        "limit is %llu. To allow more clients, raise the limit (ulimit -n)",
-        (long long)configured, (long long)config->maxclients, (unsigned long long)wanted,
-        (unsigned long long)limit);
+    limit_clients(config, log, clients, wanted, limit);
     return true;
+}
+
+void node_reserve_files_of_shards(struct config *config, struct log *log, uint32_t shard_count)
+{
+    uint64_t wanted = count_wanted_files(config, shard_count);
+    uint64_t limit = descriptors_raise_limit(wanted);
+    uint64_t clients = count_possible_clients(config, shard_count, limit);
+    limit_clients(config, log, clients == 0 ? 1 : clients, wanted, limit);
 }

@@ -4,8 +4,12 @@
 #pragma once
 
 #include "base/config/config.h"
+#include "base/util/log.h"
 
 enum { NODE_OPEN_FILES_SUM = 4096 }; /* tables that LevelDB keeps open, all shards together */
 
 /* Returns how many blob files a shard should have at most. */
 uint32_t node_blob_files_max(const struct config *config);
+
+/* Like node_limit_clients, after splits have added shards. At least one client stays possible. */
+void node_reserve_files_of_shards(struct config *config, struct log *log, uint32_t shard_count);

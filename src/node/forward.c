@@ -20,11 +20,11 @@ void node_open_forwarding(struct node *node)
         .transport = node->transport,
         .node = node_id(node),
         .incarnation = node->options.seed | 1, /* 0 is not a valid number of a process */
-        .shard_count = node->shard_count,
+        .shard_count = node->replicas.shard_count,
         .timeout_us = (uint64_t)node->config->forward_timeout_ms * 1000,
     };
     node->origin = origin_new(&options);
-    node->forward_server = forward_server_new(node->transport, node->shard_count);
+    node->forward_server = forward_server_new(node->transport, node->replicas.shard_count);
     exec_set_origin(node->exec, node->origin);
     server_set_forward_server(node->server, node->forward_server);
     server_set_origin(node->server, node->origin);
@@ -58,7 +58,7 @@ void node_close_forwarding(struct node *node)
 /* With one shard, the log alone orders all writes. */
 static void exchange_causal_time(struct node *node)
 {
-    if (node->shard_count > 1)
+    if (node->replicas.shard_count > 1)
         exec_advance_causal_time(
             node->exec, transport_exchange_time(node->transport, exec_causal_time_us(node->exec)));
 }

@@ -82,8 +82,7 @@ struct node {
     struct workers workers;
 
     struct wal *wal;
-    uint32_t shard_count; /* of the cluster */
-    struct replicas replicas;
+    struct replicas replicas; /* has the number of shards */
     struct slot_map slot_map;
     struct exec *exec;
     struct command_table *table;
@@ -160,6 +159,17 @@ MUST_USE bool node_join_cluster(struct node *node, struct buf *error);
 /* open.c */
 /* Passes the current configuration to all components. */
 void node_apply_config(struct node *node);
+
+/* shards.c */
+/* Adds an empty replica, which has the next free id, to the running node. The node then owns it.
+ * Its rows arrive later, like a snapshot. To be called after slot_map_set_table, for each new id in
+ * ascending order, with no request running in between. This is legal in the middle of a turn, but
+ * not inside a function of exec. Blocks until all lent shards are returned. */
+void node_add_shard(struct node *node, struct shard *shard);
+/* Divides the limits among the present shards. Of the components, only the shards get them. */
+void node_divide_limits(struct node *node);
+/* Gives a shard the worker that prepares its large entries. */
+void node_set_shard_helper(struct node *node, struct shard *shard);
 
 /* close.c: closes the components that are open, except the ports, and frees the node. */
 void node_close_components(struct node *node);

@@ -96,7 +96,7 @@ bool node_join_cluster(struct node *node, struct buf *error)
         .dir = node->config->dir,
         .peers = node->peers,
         .log = node->log,
-        .shards = node->shard_count,
+        .shards = (uint32_t)node->config->shards,
         .slot_setting = node->directory.slot_setting,
         .seed = node->options.seed,
         .hash_secret = node->options.hash_secret,

@@ -30,7 +30,7 @@ enum {
  * up to at most four times the limit. */
 static uint64_t flush_limit_of_shard(const struct limits *limits, uint64_t all, uint64_t min)
 {
-    uint64_t share = all * 4 / (limits->shard_count + 3);
+    uint64_t share = all * 4 / (limits->replicas->shard_count + 3);
     return share > min ? share : min;
 }
 
@@ -58,9 +58,9 @@ static uint64_t max(uint64_t a, uint64_t b)
  * their wait. With many shards, a flush may have more rows than the shard's part of the limit. */
 static uint64_t backlog_max_of(const struct limits *limits)
 {
-    uint64_t flushes = limits->flush_bytes * BACKLOG_FLUSHES / limits->shard_count;
-    uint64_t part = limits->memory_max / BACKLOG_SHARE / limits->shard_count;
-    uint64_t disk_part = limits->disk_size / BACKLOG_DISK_SHARE / limits->shard_count;
+    uint64_t flushes = limits->flush_bytes * BACKLOG_FLUSHES / limits->replicas->shard_count;
+    uint64_t part = limits->memory_max / BACKLOG_SHARE / limits->replicas->shard_count;
+    uint64_t disk_part = limits->disk_size / BACKLOG_DISK_SHARE / limits->replicas->shard_count;
     part = limits->disk_size != 0 && disk_part < part ? disk_part : part;
     uint64_t flush = limits->shard_flush_bytes, least = max(part, 2 * flush);
     return max(max(flushes, flush + flush / 2), least < BACKLOG_MIN ? least : BACKLOG_MIN);
@@ -266,10 +266,10 @@ static struct health_limits health_limits_of(const struct limits *limits)
     };
 }
 
-void limits_init(struct limits *limits, const struct config *config, uint64_t disk_size)
+void limits_init(struct limits *limits, const struct config *config,
+                 const struct replicas *replicas, uint64_t disk_size)
 {
-    *limits = (struct limits){
-        .config = config, .disk_size = disk_size, .shard_count = (uint32_t)config->shards};
+    *limits = (struct limits){.config = config, .replicas = replicas, .disk_size = disk_size};
     limits_update(limits);
 }
 

@@ -11,8 +11,8 @@
 /* All sizes are in bytes. */
 struct limits {
     const struct config *config;
+    const struct replicas *replicas;
     uint64_t disk_size; /* 0: unknown */
-    uint32_t shard_count;
 
     uint64_t memory_max;                          /* of all objects */
     uint64_t flush_bytes;                         /* flush-bytes, for all shards together */
@@ -26,8 +26,9 @@ struct limits {
     struct health_limits health;
 };
 
-void limits_init(struct limits *limits, const struct config *config, uint64_t disk_size);
-/* To be called after the configuration has changed. */
+void limits_init(struct limits *limits, const struct config *config,
+                 const struct replicas *replicas, uint64_t disk_size);
+/* To be called after the configuration or the number of shards has changed. */
 void limits_update(struct limits *limits);
 
 /* Returns the sizes and the age at which a shard flushes. data_size: bytes of all shards. */

@@ -4,6 +4,7 @@
 
 #include "base/os/disk_read_only.h"
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "commands/core/foreign_names.h"
 #include "commands/registry/register.h"
 #include "data/keyspace/head_row.h"
@@ -140,7 +141,7 @@ static bool open_wal(struct node *node, struct wal_recovery **recovery, struct b
     uint64_t segment_size = node->limits.health.segment_size;
     struct wal_options options = {
         .dir = node->directory.wal_dir,
-        .group_count = node->shard_count,
+        .group_count = node->replicas.shard_count,
         /* On a full disk LevelDB needs the remaining space to open. */
         .segment_size = health_found_full_disk(node->health) ? SEGMENT_SIZE_FULL : segment_size,
         .sync = node->limits.sync,
@@ -200,7 +201,7 @@ static struct shard_options make_shard_options(struct node *node, struct wal_rec
         .recovered = &recovery->groups[id],
         .wal_is_fresh = recovery->fresh,
         .has_others = may_have_other_members(node, recovery, id),
-        .tail_max = node->limits.log_tail / node->shard_count,
+        .tail_max = node->limits.log_tail / node->replicas.shard_count,
         .apply_backlog_max = node->limits.backlog_max,
         .boot_us = node->now.boot_us,
         .wall_us = node->now.wall_us,
@@ -213,10 +214,10 @@ static struct shard_options make_shard_options(struct node *node, struct wal_rec
                 .identity = node->directory.identity.cluster_id,
                 .shard = id,
                 .due_ms = head_row_earliest_expiry_ms,
-                .write_buffer_size =
-                    clamp(WRITE_BUFFER_SUM / node->shard_count, WRITE_BUFFER_MIN, WRITE_BUFFER_MAX),
-                .busy_memtable_size_max = busy_memtable_sum(node) / node->shard_count,
-                .open_files_max = (uint32_t)clamp(NODE_OPEN_FILES_SUM / node->shard_count,
+                .write_buffer_size = clamp(WRITE_BUFFER_SUM / node->replicas.shard_count,
+                                           WRITE_BUFFER_MIN, WRITE_BUFFER_MAX),
+                .busy_memtable_size_max = busy_memtable_sum(node) / node->replicas.shard_count,
+                .open_files_max = (uint32_t)clamp(NODE_OPEN_FILES_SUM / node->replicas.shard_count,
                                                   OPEN_FILES_MIN, NODE_OPEN_FILES_SUM),
                 /* The first generation is created together with the log. If it is missing later,
                    rows were lost (L4). */
@@ -268,15 +269,16 @@ static bool open_next_shard(struct node *node, struct shard_openings *openings, 
 /* Simulators need a fixed order. On a full disk, LevelDB has room for one opening at most. */
 static int count_opening_threads(const struct node *node)
 {
-    if (!node->options.has_threads || node->shard_count == 1 ||
+    if (!node->options.has_threads || node->replicas.shard_count == 1 ||
         health_found_full_disk(node->health))
         return 0;
-    return node->shard_count < OPENING_THREADS ? (int)node->shard_count : OPENING_THREADS;
+    return node->replicas.shard_count < OPENING_THREADS ? (int)node->replicas.shard_count
+                                                        : OPENING_THREADS;
 }
 
 static bool open_each_shard(struct node *node, struct wal_recovery *recovery, struct buf *error)
 {
-    uint32_t count = node->shard_count;
+    uint32_t count = node->replicas.shard_count;
     struct shard_options *options = mem_alloc(count * sizeof(*options));
     struct buf *dirs = mem_zero(count * sizeof(*dirs)), members = {0};
     members_append(&members, &node->directory.identity.members);
@@ -315,7 +317,7 @@ static bool open_shards(struct node *node, struct wal_recovery *recovery, uint64
         return false;
     if (node->options.measure_us != NULL)
         shard_open_tables(&node->replicas, OPEN_TABLES_US, node->options.measure_us);
-    if (node->shard_count > 1)
+    if (node->replicas.shard_count > 1)
         active_set_attach(&node->replicas);
     node->replicas.backlog_excess_max = node->limits.backlog_excess_max;
     return true;
@@ -363,7 +365,7 @@ static void open_workers(struct node *node)
     workers_open(&node->workers, (int)node->config->reader_threads,
                  node->options.has_threads ? node->wake.fd : -1);
     REPLICAS_FOR_EACH(&node->replicas, id)
-        shard_set_helper(node_shard(node, id), node->workers.readers, node->options.long_work_min);
+        node_set_shard_helper(node, node_shard(node, id));
 }
 
 /* ---- components ---- */
@@ -450,7 +452,7 @@ static void handle_installed_snapshot(void *context, uint32_t shard, uint64_t in
                                       struct bytes rows)
 {
     const struct node *node = context;
-    ASSERT(shard < node->shard_count && index > 0);
+    ASSERT(shard < node->replicas.shard_count && index > 0);
     leadership_handle_snapshot(node->exec, shard, index, rows);
     server_empty_outbox(node->server);
 }
@@ -753,22 +755,23 @@ static bool open_components(struct node *node, struct buf *error)
     if (!create_command_table(node, error) ||
         !directory_open(&node->directory, &node->options, error))
         return false;
-    limits_init(&node->limits, node->config, node->directory.disk_size);
+    limits_init(&node->limits, node->config, &node->replicas, node->directory.disk_size);
     if (!node_import_if_alone(node, error))
         return false;
     if (!open_loop(node, error) || !node_open_peers(node, error) || !node_join_cluster(node, error))
         return false;
-    slot_map_init(&node->slot_map, node->shard_count,
+    slot_map_init(&node->slot_map, node->replicas.shard_count,
                   slot_rules_if_any(&node->directory.identity.slot_rules));
     ports_set_start_phase(node->ports, "is reading its log and opening its shards");
     open_health(node);
     if (!recover(node, start_us, error) || !directory_record_log(&node->directory, error))
         return false;
+    node_divide_limits(node); /* Splits may have added shards since the first start. */
     if (shard_members(node_shard(node, 0))->count == 1 &&
         !shard_has_lost_rows(node_shard(node, 0)) &&
         !directory_check_single_node(&node->directory, error))
         return false;
-    node->published = mem_zero(node->shard_count * sizeof(*node->published));
+    node->published = stable_array_new(SHARD_SET_MAX, sizeof(*node->published));
     open_membership(node);
     open_upgrade(node);
     /* Only turns use the workers. */
@@ -816,7 +819,7 @@ static bool try_open(struct node **out, const struct node_options *options, stru
     node->config = options->config;
     node->log = options->log;
     node->ports = ports;
-    node->shard_count = node->replicas.shard_count = (uint32_t)options->config->shards;
+    node->replicas.shard_count = (uint32_t)options->config->shards;
     node->now = options->read_clocks(options->clock_context);
     if (!open_components(node, error)) {
         *rejoins = directory_prepare_rejoin(&node->directory, error);

@@ -5,32 +5,38 @@
 
 #include "base/codec/slot_rules.h"
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "data/value/keyspaces.h"
 #include "exec/state/counters.h"
 
 struct startup {
     struct startup_options options;
     bool is_ready;
-    uint64_t open_us;         /* microseconds from start_us until the node was ready */
-    uint64_t shard_open_us[]; /* see startup_record_open */
+    uint64_t open_us;        /* microseconds from start_us until the node was ready */
+    uint64_t *shard_open_us; /* see startup_record_open */
+    struct shard_set opened; /* A shard that is added later says nothing about the start. */
 };
 
 struct startup *startup_new(const struct startup_options *options)
 {
-    struct startup *startup =
-        mem_zero(sizeof(*startup) + options->replicas->shard_count * sizeof(uint64_t));
+    struct startup *startup = mem_zero(sizeof(*startup));
+    startup->shard_open_us = stable_array_new(SHARD_SET_MAX, sizeof(*startup->shard_open_us));
     startup->options = *options;
     return startup;
 }
 
 void startup_free(struct startup *startup)
 {
+    if (startup == NULL)
+        return;
+    stable_array_free(startup->shard_open_us);
     mem_free(startup);
 }
 
 void startup_record_open(struct startup *startup, uint32_t shard, uint64_t duration_us)
 {
     startup->shard_open_us[shard] = duration_us;
+    shard_set_add(&startup->opened, shard);
 }
 
 /* ---- the server log ---- */
@@ -195,7 +201,7 @@ static void collect_start(void *context, struct metric_output *out)
     REPLICAS_FOR_EACH(startup->options.replicas, id) {
         struct shard_status status = shard_status(replicas_get(startup->options.replicas, id));
         replayed += status.start_replayed;
-        if (status.start > most.start)
+        if (status.start > most.start && shard_set_has(&startup->opened, id))
             most = status;
     }
     buf_append_string(&text, shard_start_text(most.start));

@@ -18,16 +18,15 @@ struct stopping {
     struct stopping_options options;
     enum stopping_phase phase;
     uint64_t now_us, settling_since_us, flushing_since_us; /* in microseconds since boot */
-    uint64_t signalled_us; /* when a signal to stop was received; 0: none */
-    bool is_hurried;       /* the node stops without the final flush */
-    bool has_settled;      /* the node has stopped with every row in LevelDB */
-    bool is_handed_over[]; /* for each shard: its leadership was transferred */
+    uint64_t signalled_us;        /* when a signal to stop was received; 0: none */
+    bool is_hurried;              /* the node stops without the final flush */
+    bool has_settled;             /* the node has stopped with every row in LevelDB */
+    struct shard_set handed_over; /* the shards whose leadership was transferred */
 };
 
 struct stopping *stopping_new(const struct stopping_options *options)
 {
-    struct stopping *stopping =
-        mem_zero(sizeof(*stopping) + options->replicas->shard_count * sizeof(bool));
+    struct stopping *stopping = mem_zero(sizeof(*stopping));
     stopping->options = *options;
     return stopping;
 }
@@ -54,13 +53,13 @@ static bool transfer_all_leaderships(struct stopping *stopping)
     bool is_done = true;
     REPLICAS_FOR_EACH(stopping->options.replicas, id) {
         struct shard *shard = replicas_get(stopping->options.replicas, id);
-        if (stopping->is_handed_over[id])
+        if (shard_set_has(&stopping->handed_over, id))
             continue;
         if (poison_delay_stop(stopping->options.exec, id)) {
             is_done = false;
             continue;
         }
-        stopping->is_handed_over[id] = true;
+        shard_set_add(&stopping->handed_over, id);
         uint64_t successor = shard_may_execute(shard)
                                  ? shard_transfer_leadership_now(shard, stopping->now_us, 0)
                                  : 0;

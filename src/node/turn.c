@@ -203,7 +203,7 @@ static void flush_shards(struct node *node)
      * many such shards would take too long. */
     bool is_long = wal_size_bytes(node->wal) - wal_spares_size(node->wal) > wal_max &&
                    wal_find_pinning_group(node->wal, &pinning, &first, &last);
-    ASSERT(!is_long || pinning < node->shard_count);
+    ASSERT(!is_long || pinning < node->replicas.shard_count);
     /* On a full disk a flush frees space, because the log of flushed entries can be deleted. */
     enum store_pace pace = find_store_pace(node);
     bool is_wanted = is_last || exec_wants_flush(node->exec) || pace == STORE_PACE_SCARCE;
@@ -233,7 +233,7 @@ static void deactivate_shards(struct node *node)
         return;
     exec_deactivate_shards(node->exec);
     active_set_end_turn(node->replicas.active_set);
-    for (uint32_t id = 0; !node->options.has_threads && id < node->shard_count; id++) {
+    for (uint32_t id = 0; !node->options.has_threads && id < node->replicas.shard_count; id++) {
         if (shard_set_has(&node->replicas.active_set->active, id))
             continue;
         active_set_check_idle(node->replicas.active_set, id);

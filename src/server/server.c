@@ -304,6 +304,11 @@ void server_set_sentinel_port(struct server *server, const struct side_port *por
     server->acceptor.sentinel_port = port;
 }
 
+void server_update_shards(struct server *server)
+{
+    forwarding_update_shards(&server->requests);
+}
+
 void server_empty_outbox(struct server *server)
 {
     requests_empty_outbox(&server->requests);

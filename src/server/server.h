@@ -155,6 +155,8 @@ void server_set_forward_server(struct server *server, struct forward_server *for
  * yes`, clients are redirected. The origin node is borrowed until server_free. */
 struct origin;
 void server_set_origin(struct server *server, struct origin *origin);
+/* To be called after exec has gained a shard. */
+void server_update_shards(struct server *server);
 
 /* While node is not 0, the commands that use data are refused: this node of a related cluster can
  * serve clients, too (peers_find_rival). */

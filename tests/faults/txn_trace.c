@@ -58,7 +58,7 @@ static void tell_rows(uint32_t shard, struct bytes rows)
 
 static void tell_new_entries(void)
 {
-    for (uint32_t id = 0; trace.node != NULL && id < trace.node->shard_count; id++) {
+    for (uint32_t id = 0; trace.node != NULL && id < trace.node->replicas.shard_count; id++) {
         struct shard *shard = node_shard(trace.node, id);
         while (trace.applied[id] < shard_applied_index(shard)) {
             const struct entry *entry = entry_log_at(&shard->log, ++trace.applied[id]);

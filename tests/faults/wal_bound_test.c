@@ -44,7 +44,7 @@ static void write_round(struct box *box, uint64_t *wal_max)
 static void assert_nothing_old_is_pinned(const struct box *box, uint64_t aim)
 {
     const struct node *node = box->machines[0].node;
-    for (uint32_t id = 0; id < node->shard_count; id++)
+    for (uint32_t id = 0; id < node->replicas.shard_count; id++)
         assert_true(wal_pinned_bytes(node->wal, id) <= aim + SLACK);
 }
 

@@ -51,6 +51,7 @@ struct exec_box {
     struct kv_env *values; /* adds blob files to `kv`; NULL: there are none */
     struct wal *wal;
     uint32_t shard_count;
+    uint32_t spare_count; /* further shards that are open, but not used before box_split_shard */
     struct replicas replicas; /* has `shards` */
     struct slot_map slot_map;
     struct shard *shards[BOX_SHARDS_MAX];
@@ -151,11 +152,12 @@ BOX_UNUSED static void box_open_shard(struct exec_box *box, uint32_t id,
 
 BOX_UNUSED static void box_open(struct exec_box *box)
 {
-    struct wal_options options = {.dir = "/wal", .group_count = box->shard_count, .store_id = 7};
+    struct wal_options options = {
+        .dir = "/wal", .group_count = box->shard_count + box->spare_count, .store_id = 7};
     struct wal_recovery *recovery;
     struct buf note = {0}, error = {0};
     assert_int_equal(wal_open(&box->wal, box->disk, &options, &recovery, &note, &error), WAL_OK);
-    for (uint32_t id = 0; id < box->shard_count; id++)
+    for (uint32_t id = 0; id < options.group_count; id++)
         box_open_shard(box, id, recovery);
     wal_recovery_free(recovery);
     box->wal_worker = worker_new_manual(64);
@@ -190,6 +192,7 @@ BOX_UNUSED static void box_init(struct exec_box *box, uint32_t shards)
     *box = (struct exec_box){.disk = sim_disk_new(),
                              .kv = kv_memory_new(),
                              .shard_count = shards,
+                             .spare_count = box->spare_count,
                              .has_peers = box->has_peers};
     assert_true(log_init(&box->log, LOG_LEVEL_NOTHING, NULL));
     box->limits =
@@ -237,7 +240,7 @@ BOX_UNUSED static void box_close(struct exec_box *box)
     worker_free(box->readers);
     worker_free(box->freer);
     exec_free(box->exec);
-    for (uint32_t id = 0; id < box->shard_count; id++)
+    for (uint32_t id = 0; id < box->shard_count + box->spare_count; id++)
         shard_close(box->shards[id]);
     wal_free(box->wal);
 }
@@ -264,6 +267,21 @@ BOX_UNUSED static void box_enable_cluster_mode(struct exec_box *box)
 {
     box->limits.is_cluster = true;
     exec_set_limits(box->exec, box->limits);
+}
+
+/* Gives the slots from `first` on to a spare shard, which is empty and has no leader yet. The keys
+ * of these slots stay in their old shard. */
+BOX_UNUSED static void box_split_shard(struct exec_box *box, uint16_t first)
+{
+    struct slot_table table = *slot_map_table(&box->slot_map);
+    struct slot_range *parent = &table.ranges[slot_map_shard_of_slot(&box->slot_map, first)];
+    uint32_t id = box->shard_count++;
+    assert_true(box->spare_count-- > 0 && first > parent->first);
+    table.ranges[table.shard_count++] = (struct slot_range){first, parent->last};
+    parent->last = (uint16_t)(first - 1);
+    slot_map_set_table(&box->slot_map, &table);
+    replicas_add(&box->replicas, box->shards[id]);
+    exec_add_shard(box->exec, id);
 }
 
 /* ---- a turn, in the order of node/turn.c ---- */

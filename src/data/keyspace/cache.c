@@ -45,13 +45,19 @@ struct object_cache *cache_new(uint64_t hash_seed)
 
 void cache_set_shard(struct object_cache *cache, struct cache_shard shard)
 {
-    ASSERT(shard.first_slot <= shard.last_slot && cache->released == 0);
+    ASSERT(cache->released == 0);
     cache->slot_rules = shard.slot_rules;
-    cache->first_slot = shard.first_slot;
-    cache->last_slot = shard.last_slot;
+    cache_set_slots(cache, shard.first_slot, shard.last_slot);
     cache->released = shard.applied_index;
     cache->is_scratch = shard.is_scratch;
     cache->has_rows_in_memory = shard.has_rows_in_memory;
+}
+
+void cache_set_slots(struct object_cache *cache, uint16_t first_slot, uint16_t last_slot)
+{
+    ASSERT(first_slot <= last_slot);
+    cache->first_slot = first_slot;
+    cache->last_slot = last_slot;
 }
 
 void cache_free(struct object_cache *cache)

@@ -228,6 +228,8 @@ struct cache_shard {
 /* To be called once, after cache_new. Without this call, the object cache has all slots, and an
  * empty log. */
 void cache_set_shard(struct object_cache *cache, struct cache_shard shard);
+/* Changes the slots after a split. The objects of other slots stay in memory. */
+void cache_set_slots(struct object_cache *cache, uint16_t first_slot, uint16_t last_slot);
 
 /* Sets the time of the next uses of objects, in microseconds since boot. */
 static inline void cache_set_clock(struct object_cache *cache, uint64_t boot_us)

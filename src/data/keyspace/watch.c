@@ -163,6 +163,14 @@ void watch_drop_held_notifications(struct watch_table *table)
     }
 }
 
+void watch_notify_all(struct watch_table *table)
+{
+    for (struct hash_node *at = NULL; (at = hash_index_next(&table->by_key, at)) != NULL;)
+        *CONTAINER_OF(at, struct watch, by_key)->is_dirty = true;
+    for (struct list *at = table->held.next; at != &table->held; at = at->next)
+        *CONTAINER_OF(at, struct watch, held_link)->is_dirty = true;
+}
+
 /* Notifies the connections that watch a key, and removes their watches from by_key. So only the
  * first change of a key costs time, even if a thousand connections watch it. */
 static void notify_watches(struct watch_table *table, int database, struct bytes key,

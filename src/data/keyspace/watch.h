@@ -36,6 +36,9 @@ void watch_hold_notifications(struct watch_table *table);
 void watch_send_held_notifications(struct watch_table *table);
 void watch_drop_held_notifications(struct watch_table *table);
 
+/* Notifies all watches at once, even while notifications are held. */
+void watch_notify_all(struct watch_table *table);
+
 /* True if at least one key has expired since the connection began to watch it. is_expired must
  * return whether a key has expired. */
 bool watch_has_expired_key(struct list *watches,

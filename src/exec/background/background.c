@@ -1,6 +1,7 @@
 #include "exec/background/background.h"
 
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "exec/background/big_keys.h"
 #include "exec/background/element_expiry.h"
 #include "exec/background/evict.h"
@@ -11,10 +12,10 @@
 #include "exec/state/state.h"
 #include "exec/task/task.h"
 
-struct background *background_new(uint32_t shard_count)
+struct background *background_new(void)
 {
     struct background *background = mem_zero(sizeof(*background));
-    background->shards = mem_zero(shard_count * sizeof(*background->shards));
+    background->shards = stable_array_new(EXEC_SHARDS_MAX, sizeof(*background->shards));
     background->expires_actively = true;
     list_init(&background->own_requests);
     return background;
@@ -31,7 +32,7 @@ void background_free(struct exec *exec)
     buf_free(&exec->background->kept.key);
     big_keys_free(exec);
     service_job_free_all(exec);
-    mem_free(exec->background->shards);
+    stable_array_free(exec->background->shards);
     mem_free(exec->background);
 }
 

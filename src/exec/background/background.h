@@ -90,7 +90,7 @@ static inline void background_note_dropped_objects(const struct exec_shard *es)
     background_of(es)->drops++;
 }
 
-struct background *background_new(uint32_t shard_count);
+struct background *background_new(void);
 void background_free(struct exec *exec); /* No read may be active. */
 
 /* Starts the reads that are due, and evicts keys. To be called after the requests of a turn. */

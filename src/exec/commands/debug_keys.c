@@ -63,7 +63,8 @@ static struct exec_shard *shard_of_key(const struct exec *exec, struct bytes key
 /* A request that is limited to one shard leaves the other keys to the requests for their shards. */
 static bool includes_key(const struct task *task, struct bytes key)
 {
-    return request_includes_shard(task->request, exec_shard_of_key(task->exec, key));
+    uint32_t shard = exec_shard_of_key(task->exec, key);
+    return shard < task->shard_count && request_includes_shard(task->request, shard);
 }
 
 static void close_entries(const struct task *task)
@@ -366,7 +367,7 @@ static void create_key(struct task *task, struct bytes key, struct bytes value)
     if (!task->is_aborted && es->cache->is_open &&
         es->cache->open_size + value.size >= EXEC_ENTRY_CLOSE_SIZE)
         propose_created_keys(task);
-    if (task->is_aborted || task->exec->refusal.error != NULL)
+    if (task->is_aborted || task->exec->refusal.error != NULL || task_precedes_split(task))
         return;
     ASSERT(es->holder == task);
     if (find_or_load_object(task, es, task->call.database, key) != NULL || task->call.is_aborted)
@@ -442,6 +443,8 @@ void debug_populate(struct call *c)
     buf_free(&value);
     if (task->exec->refusal.error != NULL) /* The disk has become full meanwhile. */
         call_error(c, "%s", task->exec->refusal.error);
+    else if (task_precedes_split(task))
+        call_error(c, "TRYAGAIN a shard was split meanwhile");
     else
         reply_ok(&c->reply);
 }

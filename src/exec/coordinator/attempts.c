@@ -313,6 +313,16 @@ static void wait_for_large_requests(struct txn *txn)
         (void)!task_wait_for_own_shard(task, false);
 }
 
+void txn_repeat_attempt(struct txn *txn)
+{
+    txn_end_attempt(txn, TXN_END_REPEAT, txn->first->id);
+}
+
+const struct exec_shard *txn_first_shard(const struct txn *txn)
+{
+    return txn->first;
+}
+
 bool txn_restart(struct txn *txn)
 {
     struct task *task = txn_task(txn);

@@ -112,6 +112,12 @@ struct request *txn_next_decided_request(struct txn *txn);
 /* Ends the attempt without an effect and without a next attempt. The task does not fail. */
 void txn_abort(struct txn *txn);
 
+/* Ends the present attempt, if there is one. The next one begins at once. */
+void txn_repeat_attempt(struct txn *txn);
+
+/* Returns the shard whose log gets the decision. */
+const struct exec_shard *txn_first_shard(const struct txn *txn);
+
 /* To be called after an attempt has ended without a decision. Returns true if the next attempt can
  * begin; the failure of the task is then cleared. May wait for a leader. Otherwise the task has
  * failed with the error for the client, or is aborted. */

@@ -6,6 +6,7 @@
 #include "base/util/hash.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
+#include "base/util/stable_array.h"
 #include "exec/coordinator/txn.h"
 #include "router/forward/report.h"
 
@@ -237,7 +238,7 @@ struct txn *txn_new(struct exec_shard *first, struct request *request, enum txn_
         txn = CONTAINER_OF(coordinators->unused.next, struct txn, link);
         list_remove(&txn->link);
     } else {
-        txn = mem_zero(sizeof(*txn) + exec->shard_count * sizeof(*txn->positions));
+        txn = mem_zero(sizeof(*txn));
         txn->coordinators = coordinators;
         list_init(&txn->delay_link);
         list_init(&txn->group.waiting);
@@ -273,6 +274,7 @@ static void destroy_txn(struct txn *txn)
 {
     free_participant_views(txn);
     txn_free_memory(txn);
+    mem_free(txn->positions);
     mem_free(txn);
 }
 
@@ -353,6 +355,17 @@ static struct session *find_session(void *ctx, struct txn_id id)
     return txn == NULL ? NULL : txn->request->session;
 }
 
+void coordinators_repeat_attempts(struct coordinators *coordinators)
+{
+    struct list *at, *after;
+    LIST_FOR_EACH(at, after, &coordinators->all) {
+        struct txn *txn = CONTAINER_OF(at, struct txn, link);
+        txn_end_attempt(txn, TXN_END_REPEAT, txn->first->id);
+        if (txn->waiters.places.size > 0)
+            txn_wake_waiters(txn);
+    }
+}
+
 static uint64_t find_leader(void *ctx, uint32_t shard)
 {
     struct coordinators *coordinators = ctx;
@@ -372,8 +385,8 @@ struct participants_coordinators coordinators_for_participants(struct coordinato
 
 struct coordinators *coordinators_new(struct exec *exec, struct txn_wire *wire)
 {
-    struct coordinators *coordinators =
-        mem_zero(sizeof(*coordinators) + exec->shard_count * sizeof(*coordinators->leaders));
+    struct coordinators *coordinators = mem_zero(sizeof(*coordinators));
+    coordinators->leaders = stable_array_new(EXEC_SHARDS_MAX, sizeof(*coordinators->leaders));
     coordinators->exec = exec;
     coordinators->wire = wire;
     list_init(&coordinators->all);
@@ -409,6 +422,7 @@ void coordinators_free(struct coordinators *coordinators)
     hash_index_fini(&coordinators->open_groups);
     buf_free(&coordinators->positions);
     buf_free(&coordinators->dependencies);
+    stable_array_free(coordinators->leaders);
     mem_free(coordinators);
 }
 

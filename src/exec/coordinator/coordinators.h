@@ -26,6 +26,10 @@ void coordinators_end_chains(struct coordinators *coordinators, uint64_t until_u
 /* To be called after tasks were aborted. Ends their attempts. */
 void coordinators_end_aborted_attempts(struct coordinators *coordinators);
 
+/* To be called after a split. Ends all attempts, and wakes the blocked transactions, because they
+ * have chosen their shards by the old map. */
+void coordinators_repeat_attempts(struct coordinators *coordinators);
+
 /* Returns whether a transaction waits for a time, so that the loop may sleep only briefly. */
 bool coordinators_have_delays(const struct coordinators *coordinators);
 

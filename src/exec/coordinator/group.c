@@ -102,7 +102,7 @@ static void move_participants(struct txn *from, struct txn *to)
     from->capacity = unused_capacity;
     from->count = 0;
     for (uint32_t i = 0; i < to->count; i++)
-        to->positions[to->participants[i].shard] = (uint16_t)i;
+        txn_index_participant(to, i);
 }
 
 static void move_attempt(struct txn *from, struct txn *to)

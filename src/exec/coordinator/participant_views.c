@@ -32,10 +32,22 @@ struct leader_view coordinators_find_leader(struct coordinators *coordinators, u
 
 struct participant_view *txn_find_participant(const struct txn *txn, uint32_t shard)
 {
-    if (shard >= txn->coordinators->exec->shard_count)
+    if (shard >= txn->position_count)
         return NULL;
     uint32_t at = txn->positions[shard];
     return at < txn->count && txn->participants[at].shard == shard ? &txn->participants[at] : NULL;
+}
+
+void txn_index_participant(struct txn *txn, uint32_t position)
+{
+    uint32_t count = txn->coordinators->exec->shard_count;
+    if (txn->position_count < count) {
+        txn->positions = mem_realloc(txn->positions, count * sizeof(*txn->positions));
+        memset(txn->positions + txn->position_count, 0,
+               (count - txn->position_count) * sizeof(*txn->positions));
+        txn->position_count = count;
+    }
+    txn->positions[txn->participants[position].shard] = (uint16_t)position;
 }
 
 static struct participant_view *add_participant(struct txn *txn, uint32_t shard)
@@ -48,12 +60,12 @@ static struct participant_view *add_participant(struct txn *txn, uint32_t shard)
         memset(txn->participants + txn->count, 0,
                (txn->capacity - txn->count) * sizeof(*txn->participants));
     }
-    txn->positions[shard] = (uint16_t)txn->count;
     struct participant_view *participant = &txn->participants[txn->count++];
     *participant = (struct participant_view){
         .shard = shard, .locks = participant->locks, .commands = participant->commands};
     buf_clear(&participant->locks);
     buf_clear(&participant->commands);
+    txn_index_participant(txn, txn->count - 1);
     return participant;
 }
 

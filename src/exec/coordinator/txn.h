@@ -155,9 +155,10 @@ struct txn {
     struct participant_view *participants;
     struct buf changes;
     struct txn_memory memory;
-    /* For each shard, its position in `participants`. Never cleared: a value is valid if the
-     * participant at this position has this shard. */
-    uint16_t positions[];
+    /* For the first position_count shards, the position in `participants`. Never cleared: a value
+     * is valid if the participant at this position has this shard. */
+    uint16_t *positions;
+    uint32_t position_count;
 };
 
 enum { TXN_KNOWN_SCRIPTS = 1024 };
@@ -180,7 +181,7 @@ struct coordinators {
     uint64_t scripts[TXN_KNOWN_SCRIPTS];
     uint32_t script_count;
     bool has_new_leaders; /* `leaders` has changed since the transactions were compared with it. */
-    struct leader_view leaders[];
+    struct leader_view *leaders; /* by shard */
 };
 
 static inline struct task *txn_task(const struct txn *txn)
@@ -224,6 +225,8 @@ void txn_end_attempt(struct txn *txn, enum txn_end end, uint32_t shard);
 /* Sets the stage TXN_IDLE, and sends nothing. */
 void txn_leave_attempt(struct txn *txn);
 void txn_abort_participants(struct txn *txn);
+/* Lets txn_find_participant find the participant at this position. */
+void txn_index_participant(struct txn *txn, uint32_t position);
 
 void txn_free_memory(struct txn *txn);
 /* has_entry: the transaction has a decision, and has not only read. */

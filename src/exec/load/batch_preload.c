@@ -76,6 +76,12 @@ void batch_preload_free(struct request *request)
     request->wait.batch_preload = NULL;
 }
 
+void batch_preload_free_unless_in(const struct exec_shard *es, struct request *request)
+{
+    if (request->wait.batch_preload != NULL && request->wait.batch_preload->es != es)
+        batch_preload_free(request);
+}
+
 static void begin_next_command(struct batch_preload *bulk)
 {
     const struct queued *queued = &bulk->command.queued;

@@ -24,6 +24,8 @@ void batch_preload_begin(struct exec_shard *es, struct request *request);
 /* Borrows the arguments. To be called before the first batch_preload_continue. */
 void batch_preload_add(struct request *request, const struct queued *command, int database);
 void batch_preload_free(struct request *request); /* legal without a batch preload */
+/* Frees the batch preload if it was begun in another shard, which was split since. */
+void batch_preload_free_unless_in(const struct exec_shard *es, struct request *request);
 
 /* Examines the next slice of keys. Returns true if the request waits, and false if the batch
  * preload has ended. REQUIRES: the request was admitted, or batch_preload_may_continue. */

@@ -2,6 +2,7 @@
 
 #include "base/codec/row_key.h"
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "data/keyspace/cache_pages.h"
 #include "data/keyspace/head_row.h"
 #include "data/registry/types.h"
@@ -43,14 +44,18 @@ struct load_waiter {
     struct load *load;
 };
 
-struct loader *loader_new(uint32_t shard_count)
+struct loader *loader_new(void)
 {
-    struct loader *loader = mem_zero(sizeof(*loader) + shard_count * sizeof(loader->shards[0]));
+    struct loader *loader = mem_zero(sizeof(*loader));
+    loader->shards = stable_array_new(EXEC_SHARDS_MAX, sizeof(*loader->shards));
     list_init(&loader->deferred);
     list_init(&loader->left);
-    for (uint32_t id = 0; id < shard_count; id++)
-        list_init(&loader->shards[id].all);
     return loader;
+}
+
+void loader_add_shard(struct exec_shard *es)
+{
+    list_init(&es->exec->loader->shards[es->id].all);
 }
 
 void loader_free(struct exec *exec)
@@ -67,6 +72,7 @@ void loader_free(struct exec *exec)
     ASSERT(list_is_empty(&loader->deferred));
     buf_free(&loader->key_row);
     buf_free(&loader->value);
+    stable_array_free(loader->shards);
     mem_free(loader);
 }
 

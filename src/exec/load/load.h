@@ -60,10 +60,11 @@ struct loader {
     bool is_memory_full; /* In the last turn, the objects needed more memory than they may use. */
     /* In the last turn, paging out has left more than loader_excess_max beyond maxmemory. */
     bool is_memory_exceeded;
-    struct shard_loads shards[];
+    struct shard_loads *shards;
 };
 
-struct loader *loader_new(uint32_t shard_count);
+struct loader *loader_new(void);
+void loader_add_shard(struct exec_shard *es);
 
 /* Abandons all loads, and frees exec->loader. REQUIRES: no request has joined a load. */
 void loader_free(struct exec *exec);

@@ -1,6 +1,7 @@
 #include "exec/paging/paging.h"
 
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "commands/core/call_run.h"
 #include "data/keyspace/cache_pages.h"
 #include "exec/catalog/following.h"
@@ -27,30 +28,32 @@ struct shard_paging {
 };
 
 struct paging {
-    uint32_t shard_count;
     bool has_delays; /* at the last paging_continue */
-    struct shard_paging shards[];
+    struct shard_paging *shards;
 };
 
-struct paging *paging_new(struct exec *exec)
+struct paging *paging_new(void)
 {
-    struct paging *paging =
-        mem_zero(sizeof(*paging) + exec->shard_count * sizeof(struct shard_paging));
-    paging->shard_count = exec->shard_count;
-    for (uint32_t id = 0; id < exec->shard_count; id++) {
-        conversion_init(&paging->shards[id].conversion, &exec->shards[id]);
-        paging_search_init(&paging->shards[id].search, &exec->shards[id]);
-    }
+    struct paging *paging = mem_zero(sizeof(*paging));
+    paging->shards = stable_array_new(EXEC_SHARDS_MAX, sizeof(*paging->shards));
     return paging;
+}
+
+void paging_add_shard(struct exec_shard *es)
+{
+    struct shard_paging *own = &es->exec->paging->shards[es->id];
+    conversion_init(&own->conversion, es);
+    paging_search_init(&own->search, es);
 }
 
 void paging_free(struct exec *exec)
 {
     struct paging *paging = exec->paging;
-    for (uint32_t id = 0; id < paging->shard_count; id++) {
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
         conversion_fini(&paging->shards[id].conversion);
         paging_search_fini(&paging->shards[id].search);
     }
+    stable_array_free(paging->shards);
     mem_free(paging);
 }
 

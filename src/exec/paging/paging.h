@@ -3,7 +3,8 @@
 
 #include "exec/state/state.h"
 
-struct paging *paging_new(struct exec *exec);
+struct paging *paging_new(void);
+void paging_add_shard(struct exec_shard *es);
 void paging_free(struct exec *exec); /* No read may be active. */
 
 /* Updates the policy of each shard, and continues its conversion and its search. To be called after

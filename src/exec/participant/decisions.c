@@ -9,6 +9,7 @@
 #include "base/util/hash_index.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
+#include "base/util/stable_array.h"
 #include "exec/catalog/owner.h"
 #include "exec/state/open_entry.h"
 #include "exec/state/state.h"
@@ -54,24 +55,27 @@ struct decisions {
     struct list all, withheld;
     struct doubt doubts[DOUBTS_MAX];
     uint64_t deletable_count;
-    struct list deletable[]; /* for each shard, the oldest first */
+    struct list *deletable; /* for each shard, the oldest first */
 };
 
 struct decisions *decisions_new(struct exec *exec, struct txn_wire *wire,
                                 const struct participants_coordinators *coordinators,
                                 struct dependencies *dependencies)
 {
-    struct decisions *decisions =
-        mem_zero(sizeof(*decisions) + exec->shard_count * sizeof(*decisions->deletable));
+    struct decisions *decisions = mem_zero(sizeof(*decisions));
+    decisions->deletable = stable_array_new(EXEC_SHARDS_MAX, sizeof(*decisions->deletable));
     decisions->exec = exec;
     decisions->wire = wire;
     decisions->dependencies = dependencies;
     decisions->coordinators = coordinators;
     list_init(&decisions->all);
     list_init(&decisions->withheld);
-    for (uint32_t id = 0; id < exec->shard_count; id++)
-        list_init(&decisions->deletable[id]);
     return decisions;
+}
+
+void decisions_add_shard(struct decisions *decisions, uint32_t shard)
+{
+    list_init(&decisions->deletable[shard]);
 }
 
 static void set_state(struct decisions *decisions, struct decision *decision,
@@ -104,6 +108,7 @@ void decisions_free(struct decisions *decisions)
     while (!list_is_empty(&decisions->all))
         free_decision(decisions, CONTAINER_OF(decisions->all.next, struct decision, link));
     hash_index_fini(&decisions->by_id);
+    stable_array_free(decisions->deletable);
     mem_free(decisions);
 }
 

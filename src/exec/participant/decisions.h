@@ -11,6 +11,7 @@ struct dependencies;
 struct decisions *decisions_new(struct exec *exec, struct txn_wire *wire,
                                 const struct participants_coordinators *coordinators,
                                 struct dependencies *dependencies);
+void decisions_add_shard(struct decisions *decisions, uint32_t shard);
 void decisions_free(struct decisions *decisions);
 
 /* Adds a D row to the open entry of the shard id.shard. */

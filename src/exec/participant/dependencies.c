@@ -6,6 +6,7 @@
 #include "base/codec/row_key.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
+#include "base/util/stable_array.h"
 #include "exec/replica/freshness_rounds.h"
 #include "exec/state/open_entry.h"
 #include "exec/state/state.h"
@@ -41,13 +42,13 @@ struct dependencies {
     struct exec *exec;
     uint64_t lost_count;
     uint32_t next_checked;
-    struct shard_dependencies shards[];
+    struct shard_dependencies *shards;
 };
 
 struct dependencies *dependencies_new(struct exec *exec)
 {
-    struct dependencies *dependencies =
-        mem_zero(sizeof(*dependencies) + exec->shard_count * sizeof(*dependencies->shards));
+    struct dependencies *dependencies = mem_zero(sizeof(*dependencies));
+    dependencies->shards = stable_array_new(EXEC_SHARDS_MAX, sizeof(*dependencies->shards));
     dependencies->exec = exec;
     return dependencies;
 }
@@ -56,6 +57,7 @@ void dependencies_free(struct dependencies *dependencies)
 {
     for (uint32_t id = 0; id < dependencies->exec->shard_count; id++)
         mem_free(dependencies->shards[id].rows);
+    stable_array_free(dependencies->shards);
     mem_free(dependencies);
 }
 

@@ -255,6 +255,11 @@ struct participants *participants_new(struct exec *exec, struct txn_wire *wire,
     return participants;
 }
 
+void participants_add_shard(struct participants *participants, uint32_t shard)
+{
+    decisions_add_shard(participants->decisions, shard);
+}
+
 void participants_free(struct participants *participants)
 {
     if (participants == NULL)

@@ -32,6 +32,7 @@ struct participants_coordinators {
  * exec->participants. From there, the phases of the turn call the participants themselves. */
 struct participants *participants_new(struct exec *exec, struct txn_wire *wire,
                                       struct participants_coordinators coordinators);
+void participants_add_shard(struct participants *participants, uint32_t shard);
 /* NULL is legal. To be called before the tasks and the state of exec are freed. */
 void participants_free(struct participants *participants);
 

@@ -1,6 +1,7 @@
 #include "exec/participant/remote_waiters.h"
 
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "exec/participant/chains.h"
 #include "exec/state/block.h"
 #include "exec/state/locking.h"
@@ -30,24 +31,25 @@ struct shard_waiters {
 
 struct remote_waiters {
     struct list woken; /* of all shards, the oldest first */
-    uint32_t shard_count;
-    struct shard_waiters shards[];
+    struct shard_waiters *shards;
 };
 
-struct remote_waiters *remote_waiters_new(uint32_t shard_count)
+struct remote_waiters *remote_waiters_new(void)
 {
-    struct remote_waiters *all = mem_zero(sizeof(*all) + shard_count * sizeof(all->shards[0]));
+    struct remote_waiters *all = mem_zero(sizeof(*all));
     list_init(&all->woken);
-    all->shard_count = shard_count;
+    all->shards = stable_array_new(EXEC_SHARDS_MAX, sizeof(*all->shards));
     return all;
 }
 
-void remote_waiters_free(struct remote_waiters *all)
+void remote_waiters_free(struct exec *exec)
 {
-    for (uint32_t id = 0; id < all->shard_count; id++) {
+    struct remote_waiters *all = exec->remote_waiters;
+    for (uint32_t id = 0; id < exec->shard_count; id++) {
         hash_index_fini(&all->shards[id].by_age);
         hash_index_fini(&all->shards[id].by_id);
     }
+    stable_array_free(all->shards);
     mem_free(all);
 }
 

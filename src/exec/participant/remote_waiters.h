@@ -29,8 +29,8 @@ struct remote_origin {
 };
 
 /* Create and free exec.remote_waiters. REQUIRES for the second: all waiters are dropped. */
-struct remote_waiters *remote_waiters_new(uint32_t shard_count);
-void remote_waiters_free(struct remote_waiters *all);
+struct remote_waiters *remote_waiters_new(void);
+void remote_waiters_free(struct exec *exec);
 
 bool remote_waiters_exist(const struct exec_shard *es);
 

@@ -1,7 +1,7 @@
 #include "exec/replica/freshness.h"
 
-#include "base/util/mem.h"
 #include "base/util/mutants.h"
+#include "base/util/stable_array.h"
 #include "exec/replica/freshness_rounds.h"
 #include "exec/state/state.h"
 
@@ -15,14 +15,14 @@ enum {
     ROUND_LATE_US = 1000 * 1000, /* Reads do not wait for a round that takes longer. */
 };
 
-struct freshness *freshness_new(uint32_t shard_count)
+struct freshness *freshness_new(void)
 {
-    return mem_zero(shard_count * sizeof(struct freshness));
+    return stable_array_new(EXEC_SHARDS_MAX, sizeof(struct freshness));
 }
 
 void freshness_free(struct freshness *all)
 {
-    mem_free(all);
+    stable_array_free(all);
 }
 
 static uint64_t later_of(uint64_t a_us, uint64_t b_us)

@@ -47,7 +47,7 @@ struct freshness {
 };
 
 /* Creates the array for exec.freshness. */
-struct freshness *freshness_new(uint32_t shard_count);
+struct freshness *freshness_new(void);
 void freshness_free(struct freshness *all);
 
 static inline struct freshness *freshness_of(const struct exec_shard *es)

@@ -479,6 +479,9 @@ static struct admission admit_for_all_shards(struct exec *exec, struct request *
     request->wait.reads_replica = false;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
         struct exec_shard *es = &exec->shards[id];
+        /* No other node answers for this shard, which a split may just have added. */
+        if (!exec_leads(es) && request_includes_shard(request, id) && leader_is_single_node(exec))
+            return redirect_to_leader(es, request);
         if (es->stall.is_commit && exec_leads(es) && request_includes_shard(request, id) &&
             is_stopped_by_stall(es, request))
             return refuse_during_stall(es, request);

@@ -58,17 +58,18 @@ static void add_counts(struct counted_keys *sums, struct bytes reply)
 static void run_with_counts(struct task *task)
 {
     struct exec *exec = task->exec;
+    uint32_t shard_count = exec->shard_count; /* A split during the wait ends the attempt. */
     const struct bytes name = bytes_of_string(key_counts_command.name);
-    struct txn_call *calls = txn_allocate(task_txn(task), exec->shard_count * sizeof(*calls));
-    for (uint32_t shard = 0; shard < exec->shard_count; shard++)
+    struct txn_call *calls = txn_allocate(task_txn(task), shard_count * sizeof(*calls));
+    for (uint32_t shard = 0; shard < shard_count; shard++)
         calls[shard] = (struct txn_call){.shard = shard,
                                          .flags = TXN_COMMAND_INTERNAL | TXN_COMMAND_QUIET,
                                          .argv = &name,
                                          .argc = 1};
-    if (!txn_execute(task_txn(task), calls, exec->shard_count))
+    if (!txn_execute(task_txn(task), calls, shard_count))
         return;
     struct counted_keys *sums = mem_zero(DATABASE_MAX * sizeof(*sums));
-    for (uint32_t shard = 0; shard < exec->shard_count; shard++)
+    for (uint32_t shard = 0; shard < shard_count; shard++)
         add_counts(sums, calls[shard].result.reply);
     exec->counted_keys = sums; /* The command never waits, so no other request sees them. */
     call_run(&task->call);

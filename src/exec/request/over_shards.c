@@ -410,6 +410,10 @@ static bool run_attempt(struct task *task)
         txn_begin_attempt(txn);
     else if (task->is_aborted || task_has_failed(task))
         return false;
+    if (task_precedes_split(task)) { /* It has waited for a group meanwhile. */
+        txn_repeat_attempt(txn);
+        return false;
+    }
     declare_locks(task);
     if (!txn_await_contended_locks(txn))
         return false;
@@ -459,6 +463,11 @@ static void run_attempts(struct task *task)
         if (!txn_restart(txn) || give_up_batch(task, failed))
             break;
         reports_drop_held(task);
+        /* The first key may be in the new shard now, where a repeat would look for the token. */
+        if (task_precedes_split(task)) {
+            undo_start_task_again(task);
+            break;
+        }
     }
     if (is_committed && (request->command->runs & RUN_SCRIPT) != 0)
         coordinators_note_script(task->exec->coordinators, request->argv[1],
@@ -472,6 +481,8 @@ static void run_attempts(struct task *task)
 enum exec_result over_shards_begin(struct exec_shard *first, struct request *request)
 {
     locking_leave(request); /* A script may have waited there as a request of one shard. */
+    if (request->wait.txn != NULL && txn_first_shard(request->wait.txn) != first)
+        free_txn(request); /* Its first shard was split. */
     if (request->wait.txn == NULL) {
         request_set_txn(request, txn_new(first, request, find_scope(request)));
         txn_add_step_flags(request->wait.txn, find_step_flags(request));

@@ -136,6 +136,7 @@ bool prepare_many_keys(struct exec_shard *es, struct request *request)
     const struct queued self = {request->command, request->argv, request->argc};
     const struct queued *commands = request->queue == NULL ? &self : request->queue;
     int count = request->queue == NULL ? 1 : request->queue_count;
+    batch_preload_free_unless_in(es, request);
     if (request->wait.batch_preload == NULL) {
         if (cache_keyspace(es->cache, request->database)->is_complete ||
             (request->command->flags & CMD_BLOCKING) != 0 ||

@@ -236,6 +236,28 @@ static void clear_woken(struct exec_shard *es, struct request_block *block)
     block->is_woken = false;
 }
 
+/* After a split, the keys of a blocked request may belong to another shard, or to several ones. The
+ * request keeps its timeout. */
+static void follow_keys(struct exec_shard *es, struct request *request, const struct call *c)
+{
+    struct request_block *block = &request->wait.block;
+    bool joins_keys = request->wait.txn == NULL || command_is_service(c->command);
+    if (block->shard == es->id && joins_keys)
+        return;
+    struct exec_shard *old = shard_of_request(es->exec, request);
+    waiters_remove(old->waiters, &block->waiter);
+    if (old == es)
+        return;
+    clear_woken(old, block);
+    block->shard = es->id;
+    if (joins_keys)
+        block_join_keys(es, &block->waiter, c);
+    if (request->token != NULL) {
+        remove_blocked_token(old, request);
+        add_blocked_token(es, request);
+    }
+}
+
 /* Blocks the request. If it was blocked before and was woken without finding data, it keeps its
  * positions in the queues of its keys, so that later requests do not overtake it. */
 enum exec_result block_request(struct exec_shard *es, struct request *request, const struct call *c)
@@ -260,8 +282,10 @@ enum exec_result block_request(struct exec_shard *es, struct request *request, c
         es->exec->blocked.count++;
         if (request->token != NULL)
             add_blocked_token(es, request);
-    } else if (c->block.leaves_data) {
-        waiters_pass_on(es->waiters, &block->waiter);
+    } else {
+        follow_keys(es, request, c);
+        if (c->block.leaves_data)
+            waiters_pass_on(es->waiters, &block->waiter);
     }
     clear_woken(es, block);
     if (c->block.has_new_state)

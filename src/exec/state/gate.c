@@ -40,10 +40,10 @@ enum exec_result gate_complete_at(struct exec_shard *es, struct request *request
     return gate_complete_request(es->exec, request, index == 0 ? 0 : 1);
 }
 
-int gate_store_all(struct exec *exec, const struct exec_gate *by_shard)
+int gate_store_all(struct exec *exec, const struct exec_gate *by_shard, uint32_t shard_count)
 {
     int count = 0;
-    for (uint32_t id = 0; id < exec->shard_count; id++) {
+    for (uint32_t id = 0; id < shard_count; id++) {
         if (by_shard[id].index == 0)
             continue;
         ASSERT(by_shard[id].shard == id);

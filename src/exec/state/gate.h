@@ -61,9 +61,9 @@ enum exec_result gate_complete_request(struct exec *exec, struct request *reques
 /* Completes a request whose reply waits for the entry of this term at `index`; 0: for none. */
 enum exec_result gate_complete_at(struct exec_shard *es, struct request *request, uint64_t index);
 
-/* Copies gates to exec->gates, and returns their number. by_shard has one gate for each shard;
- * index 0: none. */
-int gate_store_all(struct exec *exec, const struct exec_gate *by_shard);
+/* Copies gates to exec->gates, and returns their number. by_shard has one gate for each of the
+ * first shard_count shards; index 0: none. */
+int gate_store_all(struct exec *exec, const struct exec_gate *by_shard, uint32_t shard_count);
 
 /* Records the term of the applied entry. */
 void gate_record_applied_term(struct exec_shard *es, const struct entry *entry);

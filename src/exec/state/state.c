@@ -2,18 +2,21 @@
 
 #include "base/codec/slot.h"
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "exec/state/effects.h"
 #include "exec/state/events.h"
 #include "exec/state/large_entry.h"
 #include "exec/state/schedule.h"
 #include "router/slots/slot_map.h"
 
-static void init_shard(struct exec *exec, const struct exec_options *options, uint32_t id)
+struct exec_shard *exec_state_add_shard(struct exec *exec)
 {
+    uint32_t id = exec->shard_count++;
+    exec->env.has_many_shards = id > 0;
     struct exec_shard *es = &exec->shards[id];
-    *es = (struct exec_shard){.exec = exec, .shard = replicas_get(options->replicas, id), .id = id};
+    *es = (struct exec_shard){.exec = exec, .shard = replicas_get(exec->replicas, id), .id = id};
     es->activity.turn = exec->activity.turn; /* There is no time before the first turn. */
-    es->cache = cache_new(options->hash_seed);
+    es->cache = cache_new(exec->hash_seed);
     es->catalog = es->cache->catalog;
     es->watches = es->cache->signals.watches;
     es->waiters = es->cache->signals.waiters;
@@ -23,18 +26,18 @@ static void init_shard(struct exec *exec, const struct exec_options *options, ui
                                          .first_slot = slots.first,
                                          .last_slot = slots.last,
                                          .applied_index = shard_applied_index(es->shard),
-                                         .has_rows_in_memory = options->limits.has_rows_in_memory});
+                                         .has_rows_in_memory = exec->limits.has_rows_in_memory});
     locking_init(es);
     list_init(&es->queue);
+    return es;
 }
 
 struct exec *exec_state_new(const struct exec_options *options, struct call_env env)
 {
     ASSERT(options->replicas->shard_count > 0 && options->replicas->shard_count <= EXEC_SHARDS_MAX);
     struct exec *exec = mem_zero(sizeof(*exec));
-    exec->shard_count = options->replicas->shard_count;
-    exec->shards = mem_zero(options->replicas->shard_count * sizeof(*exec->shards));
-    exec->gates = mem_zero(options->replicas->shard_count * sizeof(*exec->gates));
+    exec->shards = stable_array_new(EXEC_SHARDS_MAX, sizeof(*exec->shards));
+    exec->gates = stable_array_new(EXEC_SHARDS_MAX, sizeof(*exec->gates));
     exec->replicas = options->replicas;
     exec->activity.turn = 1;
     exec->table = options->table;
@@ -47,12 +50,12 @@ struct exec *exec_state_new(const struct exec_options *options, struct call_env 
     exec->measure_us = options->measure_us;
     exec->prng = prng_init(options->seed);
     exec->env = env;
-    exec->env.has_many_shards = options->replicas->shard_count > 1;
+    exec->limits = options->limits;
     request_queues_init(&exec->queues);
     list_init(&exec->blocked.all);
     list_init(&exec->locking.waiting);
-    for (uint32_t id = 0; id < exec->shard_count; id++)
-        init_shard(exec, options, id);
+    while (exec->shard_count < options->replicas->shard_count)
+        (void)exec_state_add_shard(exec);
     exec_set_limits(exec, options->limits);
     return exec;
 }
@@ -77,7 +80,7 @@ void exec_state_free(struct exec *exec)
     buf_free(&exec->locking.scratch);
     buf_free(&exec->outbox.items);
     mem_free(exec->blocked.deadlines);
-    mem_free(exec->shards);
-    mem_free(exec->gates);
+    stable_array_free(exec->shards);
+    stable_array_free(exec->gates);
     mem_free(exec);
 }

@@ -76,10 +76,13 @@ struct exec_histograms {
 };
 
 struct exec {
-    /* Set once. */
     const struct replicas *replicas;
-    struct exec_shard *shards; /* by id */
-    uint32_t shard_count;
+    /* By id. This array, and those of the components, grow in place (base/util/stable_array.h). */
+    struct exec_shard *shards;
+    uint32_t shard_count;   /* a copy of replicas->shard_count, which each request reads often */
+    bool has_applied_split; /* Rows of transactions may follow, although shard_count is still 1. */
+
+    /* Set once. */
     const struct command_table *table;
     struct worker *readers, *freer;
     struct exec_migrate_options migrate;
@@ -146,6 +149,9 @@ struct exec {
  * does not free the components. */
 struct exec *exec_state_new(const struct exec_options *options, struct call_env env);
 void exec_state_free(struct exec *exec);
+
+/* Adds the next shard of the replicas, with an empty object cache. exec_set_limits must follow. */
+struct exec_shard *exec_state_add_shard(struct exec *exec);
 
 /* Returns the shard of a key of a database that clients can select. */
 static inline uint32_t exec_shard_of_key(const struct exec *exec, struct bytes key)

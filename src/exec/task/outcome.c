@@ -17,6 +17,7 @@ void outcome_add_gate(struct task *task, const struct exec_shard *es, uint64_t i
     ASSERT(index == 0 || es->leadership.term != 0); /* Replicas show only applied entries. */
     /* No reply waits for an entry that does not exist. */
     ASSERT(exec_is_lent(es) || index <= es->cache->open_index);
+    ASSERT(es->id < task->shard_count);
     struct exec_gate *gate = &task->gates[es->id];
     bool is_earlier = gate->index != 0 && gate->term != es->leadership.term;
     if (index == 0 || (is_earlier && !gate_is_open(task->exec, *gate)))
@@ -40,7 +41,7 @@ static bool sends_messages(const struct task *task)
  * entry with the effect is committed. */
 static bool shows_open_entries_of_other_shards(const struct exec_shard *es, const struct task *task)
 {
-    for (uint32_t id = 0; id < es->exec->shard_count; id++) {
+    for (uint32_t id = 0; id < task->shard_count; id++) {
         if (id != es->id && task->gates[id].index != 0 && !gate_is_open(es->exec, task->gates[id]))
             return true;
     }
@@ -87,7 +88,7 @@ int outcome_collect(struct task *task)
     queue_events_of_task(task);
     if (task->shard != NULL)
         outcome_add_gate(task, task->shard, task->call.shard.gate);
-    return gate_store_all(task->exec, task->gates);
+    return gate_store_all(task->exec, task->gates, task->shard_count);
 }
 
 static struct effect_facts find_effect_facts(const struct exec_shard *es, const struct task *task)

@@ -18,6 +18,8 @@
 bool task_includes_shard(const struct task *task, const struct exec_shard *es)
 {
     ASSERT(!task->covers_replicas || task->is_replica);
+    if (es->id >= task->shard_count)
+        return false;
     if (task->covers_replicas)
         return !exec_leads(es) && shard_is_readable(es->shard);
     return exec_leads(es) && shard_may_execute(es->shard) &&

@@ -80,13 +80,24 @@ static void discard_reply(struct task *task)
     call_discard_result(&task->call, request->database);
 }
 
+/* Returns whether the task has read the whole database, as KEYS or SCAN, while a shard was split.
+ * Its reply may then lack the slots of the new shard. */
+static bool has_read_across_split(const struct task *task)
+{
+    const struct request *request = task->request;
+    return task_precedes_split(task) && (request->command->runs & RUN_ALL_SHARDS) != 0 &&
+           request->step == NULL && task_txn(task) == NULL && !task->may_write &&
+           task->call.changes == 0 && !task->is_aborted && !request->result.is_poison;
+}
+
 /* Starts the request of a replica read again, because a snapshot has replaced the rows, or because
- * this node now leads the shard. The same for undo_start_task_again. This is safe, since the task
- * has changed nothing, or is undone. */
+ * this node now leads the shard. The same for undo_start_task_again and has_read_across_split. This
+ * is safe, since the task has changed nothing, or is undone. */
 static enum exec_result restart_request(struct task *task)
 {
     struct request *request = task->request;
-    ASSERT((task->is_replica || task->undo.starts_again) && task->call.changes == 0);
+    ASSERT(task->is_replica || task->undo.starts_again || task_precedes_split(task));
+    ASSERT(task->call.changes == 0);
     large_requests_start_again(task->exec, task->request);
     request->reply.out->size = request->wait.reply_from;
     task_unlock_shards_and_wake_queues(task);
@@ -129,7 +140,7 @@ static enum exec_result end_task(struct task *task)
     ASSERT(request->wait.task == task);
     if (call_starts_again(&task->call))
         return wait_for_pages(task);
-    if (task->undo.starts_again && !task->is_aborted)
+    if ((task->undo.starts_again && !task->is_aborted) || has_read_across_split(task))
         return restart_request(task);
     if (task->call.block.is_blocked && !task->is_aborted && !task->is_replica)
         return wait_for_key_change(task);
@@ -277,6 +288,7 @@ struct task *task_new(struct exec *exec, struct request *request, struct exec_sh
     ASSERT(request->wait.task == NULL);
     struct task *task = mem_zero(sizeof(*task) + exec->shard_count * sizeof(*task->gates));
     task->exec = exec;
+    task->shard_count = exec->shard_count;
     task->request = request;
     task->shard = shard;
     task->execute = execute;

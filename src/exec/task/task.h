@@ -81,7 +81,8 @@ struct task {
     const char *lost_text;   /* the error that the client gets after an abort; NULL: a redirect */
     /* Position in the ring of unapplied changes where the changes of the task start. */
     uint64_t changes_from;
-    /* For each shard, the newest entry that the reply depends on. Index 0: none. */
+    uint32_t shard_count; /* when the task began; it uses no shard that is added later */
+    /* For each of these shards, the newest entry that the reply depends on. Index 0: none. */
     struct exec_gate gates[];
 };
 
@@ -141,6 +142,12 @@ static inline bool tasks_use_objects(const struct exec_shard *es)
 static inline bool tasks_read_replica(const struct exec_shard *es)
 {
     return es->holder != NULL && es->holder->is_replica && !es->holder->is_aborted;
+}
+
+/* Returns whether this node has gained a shard since the task began. */
+static inline bool task_precedes_split(const struct task *task)
+{
+    return task->shard_count != task->exec->shard_count;
 }
 
 static inline bool task_has_failed(const struct task *task)

@@ -115,7 +115,7 @@ static void replace_reply_by_error(struct task *task, size_t reply_begin)
                 (int)task->undo.error.size, (const char *)task->undo.error.data);
     call_discard_result(c, task->request->database);
     c->shard.gate = 0;
-    memset(task->gates, 0, task->exec->shard_count * sizeof(*task->gates));
+    memset(task->gates, 0, task->shard_count * sizeof(*task->gates));
     c->is_error_counted = task->has_scripts && !is_transaction && !is_down && !task->undo.is_killed;
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/codec/fields.h"
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "exec/background/background.h"
 #include "exec/warm/key_uses.h"
 #include "router/forward/read_sample.h"
@@ -263,7 +264,7 @@ struct leader_uses *leader_uses_new(struct exec *exec, struct rpc *rpc, struct p
                                                .on_link = handle_link};
     struct leader_uses *uses = mem_zero(sizeof(*uses));
     *uses = (struct leader_uses){.exec = exec, .rpc = rpc, .preloader = preloader};
-    uses->passes = mem_zero(exec->shard_count * sizeof(*uses->passes));
+    uses->passes = stable_array_new(EXEC_SHARDS_MAX, sizeof(*uses->passes));
     rpc_register(rpc, RPC_KEY_USES, &handler, uses);
     return uses;
 }
@@ -273,6 +274,6 @@ void leader_uses_free(struct leader_uses *uses)
     if (uses == NULL)
         return;
     buf_free(&uses->slice.uses);
-    mem_free(uses->passes);
+    stable_array_free(uses->passes);
     mem_free(uses);
 }

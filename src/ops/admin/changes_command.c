@@ -35,6 +35,9 @@ enum {
 #define GAP                                                                                        \
     "GAP This node does not have all changes after this position. Another node may have them; "    \
     "otherwise begin again with a copy of the data"
+#define SPLIT                                                                                      \
+    "GAP A shard was split, and the stream cannot continue across a split. Begin again with a "    \
+    "copy of the data"
 #define NO_ROWS                                                                                    \
     "GAP This node has lost its rows, and gets no changes until it has received a snapshot. Use "  \
     "another node"
@@ -127,7 +130,8 @@ static bool read_changes(struct changes_wait *wait)
         if (status == ARCHIVE_LOADING || status == ARCHIVE_END)
             return wait->count > 0 || (!wait->blocks && !archive_stream_is_delayed(wait->stream));
         if (status != ARCHIVE_OK) {
-            wait->error = wait->count > 0 ? NULL : status == ARCHIVE_GAP ? GAP : LOST;
+            const char *gap = archive_stream_precedes_split(wait->stream) ? SPLIT : GAP;
+            wait->error = wait->count > 0 ? NULL : status == ARCHIVE_GAP ? gap : LOST;
             break;
         }
         for (uint32_t i = 0; i < step.count; i++)

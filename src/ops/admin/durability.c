@@ -9,9 +9,10 @@
 void durability_capture(const struct cluster_state *cluster, uint64_t since_us, uint64_t written,
                         struct durable_point *out)
 {
-    *out = (struct durable_point){.indexes =
-                                      mem_alloc(cluster->replicas->shard_count * sizeof(uint64_t))};
-    for (uint32_t id = 0; id < cluster->replicas->shard_count; id++) {
+    uint32_t count = cluster->replicas->shard_count;
+    *out = (struct durable_point){.indexes = mem_alloc(count * sizeof(uint64_t)),
+                                  .shard_count = count};
+    for (uint32_t id = 0; id < count; id++) {
         bool is_written = (written >> (id % 64) & 1) != 0;
         if (!is_written ||
             !loan_newest_executed_index(cluster->exec, id, since_us, &out->indexes[id]))
@@ -33,7 +34,7 @@ void durability_capture_shard(const struct cluster_state *cluster, uint32_t shar
 static bool are_writes_applied(const struct cluster_state *cluster,
                                const struct durable_point *point)
 {
-    REPLICAS_FOR_EACH(cluster->replicas, id) {
+    for (uint32_t id = 0; id < point->shard_count; id++) {
         if (point->indexes[id] != DURABLE_UNTOUCHED &&
             point->indexes[id] > shard_applied_index(cluster_shard(cluster, id)))
             return false;
@@ -54,14 +55,14 @@ static bool other_node_leads_written_shard(const struct cluster_state *cluster,
                                            const struct durable_point *point)
 {
     uint32_t written = 0, other = 0, other_written = 0;
-    for (uint32_t id = 0; id < cluster->replicas->shard_count; id++) {
+    for (uint32_t id = 0; id < point->shard_count; id++) {
         bool is_written = point->indexes[id] != DURABLE_UNTOUCHED;
         bool has_other_leader = has_other_leader_now(cluster, id);
         written += is_written;
         other += has_other_leader;
         other_written += is_written && has_other_leader;
     }
-    return written == 0 ? other == cluster->replicas->shard_count : other_written > 0;
+    return written == 0 ? other == point->shard_count : other_written > 0;
 }
 
 /* Returns the number of voters. Learners are not included, because they are not part of a quorum
@@ -117,7 +118,9 @@ struct durable_state durability_check(const struct cluster_state *cluster,
         point->log_batch = newest_filled_batch(cluster->wal);
     ASSERT(point->log_batch <= wal_collecting_batch(cluster->wal));
     uint32_t others = UINT32_MAX;
-    REPLICAS_FOR_EACH(cluster->replicas, id) {
+    for (uint32_t id = 0; id < point->shard_count; id++) {
+        if (shard_awaits_first_rows(cluster_shard(cluster, id))) /* Its voters are unknown. */
+            continue;
         uint32_t here = count_other_copies(cluster_shard(cluster, id), point->indexes[id]);
         others = here < others ? here : others;
     }

@@ -13,6 +13,7 @@ struct durable_point {
      * because the connection wrote nothing there, or because this node has not led the shard since
      * the connection was opened. The struct owns this array. */
     uint64_t *indexes;
+    uint32_t shard_count; /* at that moment; shards that are added later are untouched */
     /* Number of the WAL batch with the last of these entries; 0: not known yet. */
     uint64_t log_batch;
 };

@@ -1,18 +1,17 @@
 #include "ops/admin/flusher.h"
 
-#include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "raft/group/active_set.h"
 
 void flusher_init(struct flusher *flusher, const struct cluster_state *cluster)
 {
-    *flusher = (struct flusher){.cluster = cluster,
-                                .flushed_wanted =
-                                    mem_zero(cluster->replicas->shard_count * sizeof(uint64_t))};
+    *flusher = (struct flusher){
+        .cluster = cluster, .flushed_wanted = stable_array_new(SHARD_SET_MAX, sizeof(uint64_t))};
 }
 
 void flusher_fini(struct flusher *flusher)
 {
-    mem_free(flusher->flushed_wanted);
+    stable_array_free(flusher->flushed_wanted);
 }
 
 void flusher_flush_shard(struct flusher *flusher, uint32_t shard)

@@ -4,6 +4,7 @@
 
 #include "base/os/path.h"
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "ops/archive/internal.h"
 
 /* ---- opening ---- */
@@ -56,8 +57,8 @@ static void list_files(struct archive *archive)
 
 struct archive *archive_open(const struct archive_options *options)
 {
-    struct archive *archive =
-        mem_zero(sizeof(*archive) + options->replicas->shard_count * sizeof(struct archive_shard));
+    struct archive *archive = mem_zero(sizeof(*archive));
+    archive->shards = stable_array_new(SHARD_SET_MAX, sizeof(*archive->shards));
     struct buf dir = {0};
     buf_printf(&dir, "%s/archive", options->dir);
     buf_append_u8(&dir, 0);
@@ -67,11 +68,18 @@ struct archive *archive_open(const struct archive_options *options)
     list_init(&archive->parked);
     archive->writer.write = (struct archive_write_job){.disk = options->disk, .dir = archive->dir};
     REPLICAS_FOR_EACH(options->replicas, id)
-        archive->shards[id].shard = replicas_get(options->replicas, id);
+        archive_add_shard(archive, id);
     if (!options->is_memory_only)
         list_files(archive);
     archive_open_demand(archive);
     return archive;
+}
+
+void archive_add_shard(struct archive *archive, uint32_t shard)
+{
+    archive->shards[shard].shard = replicas_get(archive->options.replicas, shard);
+    archive_free_parked_streams(archive, UINT64_MAX);
+    archive->progress++; /* The waiting streams must notice that they have ended. */
 }
 
 void archive_close(struct archive *archive)
@@ -86,6 +94,7 @@ void archive_close(struct archive *archive)
     REPLICAS_FOR_EACH(archive->options.replicas, id)
         archive_files_free(&archive->shards[id].files);
     mem_free(archive->dir);
+    stable_array_free(archive->shards);
     mem_free(archive);
 }
 

@@ -73,6 +73,8 @@ struct archive_options {
 /* Lists the files. Blocks, but cannot fail: files that cannot
  * be used are a gap. Call it before the first turn. */
 struct archive *archive_open(const struct archive_options *options);
+/* To be called after a shard was added to the replicas. Ends all streams (stream.h). */
+void archive_add_shard(struct archive *archive, uint32_t shard);
 void archive_close(struct archive *archive); /* REQUIRES: the workers have ended. NULL is legal. */
 
 /* Finds out which entries were applied since the last call, and turns the archive of each shard on

@@ -71,7 +71,7 @@ struct archive {
     struct list orphans; /* readers that were freed while a helper thread uses them */
     struct list parked;  /* streams (archive_stream_park), the oldest first */
     size_t parked_count;
-    struct archive_shard shards[];
+    struct archive_shard *shards;
 };
 
 /* ---- demand.c ---- */

@@ -19,6 +19,7 @@ struct archive_stream {
     uint64_t parked_us;         /* in microseconds since boot */
     struct archive_item *items; /* the last step, with a reference to each entry */
     uint32_t item_count;
+    uint32_t shard_count; /* at the beginning */
     struct stream_source {
         struct archive_reader *reader;
         struct entry *next; /* only during archive_stream_next; NULL: none is available */
@@ -47,6 +48,7 @@ struct archive_stream *archive_stream_new(struct archive *archive, uint64_t afte
         return stream;
     stream = mem_zero(sizeof(*stream) + count * sizeof(struct stream_source));
     stream->archive = archive;
+    stream->shard_count = count;
     stream->position_us = after_us;
     stream->items = mem_alloc(count * sizeof(*stream->items));
     for (uint32_t id = 0; id < count; id++)
@@ -66,7 +68,7 @@ void archive_stream_free(struct archive_stream *stream)
     if (stream == NULL)
         return;
     release_step(stream);
-    for (uint32_t id = 0; id < stream->archive->options.replicas->shard_count; id++)
+    for (uint32_t id = 0; id < stream->shard_count; id++)
         archive_reader_free(stream->sources[id].reader);
     mem_free(stream->items);
     mem_free(stream);
@@ -75,7 +77,7 @@ void archive_stream_free(struct archive_stream *stream)
 static size_t count_loaded_bytes(const struct archive_stream *stream)
 {
     size_t size = 0;
-    for (uint32_t id = 0; id < stream->archive->options.replicas->shard_count; id++)
+    for (uint32_t id = 0; id < stream->shard_count; id++)
         size += archive_reader_loaded_size(stream->sources[id].reader);
     return size;
 }
@@ -104,9 +106,9 @@ void archive_stream_park(struct archive_stream *stream)
 {
     struct archive *archive = stream->archive;
     bool is_in_files = false;
-    for (uint32_t id = 0; id < archive->options.replicas->shard_count; id++)
+    for (uint32_t id = 0; id < stream->shard_count; id++)
         is_in_files |= archive_reader_is_in_files(stream->sources[id].reader);
-    if (!is_in_files) {
+    if (!is_in_files || archive_stream_precedes_split(stream)) {
         archive_stream_free(stream);
         return;
     }
@@ -115,6 +117,11 @@ void archive_stream_park(struct archive_stream *stream)
     list_push_back(&archive->parked, &stream->link);
     archive->parked_count++;
     archive_free_parked_streams(archive, 0);
+}
+
+bool archive_stream_precedes_split(const struct archive_stream *stream)
+{
+    return stream->shard_count != stream->archive->options.replicas->shard_count;
 }
 
 bool archive_stream_is_delayed(const struct archive_stream *stream)
@@ -175,7 +182,7 @@ static bool is_in_step(const struct stream_source *source, uint64_t time_us)
 
 static bool lacks_changes(const struct archive_stream *stream, uint64_t time_us)
 {
-    for (uint32_t id = 0; id < stream->archive->options.replicas->shard_count; id++) {
+    for (uint32_t id = 0; id < stream->shard_count; id++) {
         const struct entry *entry = stream->sources[id].next;
         if (is_in_step(&stream->sources[id], time_us) && !archive_entry_has_stream(entry) &&
             archive_entry_has_changes(entry))
@@ -186,7 +193,7 @@ static bool lacks_changes(const struct archive_stream *stream, uint64_t time_us)
 
 static void take_step(struct archive_stream *stream, uint64_t time_us)
 {
-    for (uint32_t id = 0; id < stream->archive->options.replicas->shard_count; id++) {
+    for (uint32_t id = 0; id < stream->shard_count; id++) {
         struct stream_source *source = &stream->sources[id];
         if (!is_in_step(source, time_us))
             continue;
@@ -210,6 +217,8 @@ static bool are_all_shards_readable(const struct archive *archive)
 enum archive_status archive_stream_next(struct archive_stream *stream, struct archive_step *step)
 {
     release_step(stream);
+    if (archive_stream_precedes_split(stream))
+        return ARCHIVE_GAP;
     stream->is_delayed = !are_all_shards_readable(stream->archive);
     if (stream->is_delayed)
         return ARCHIVE_END;

@@ -105,8 +105,8 @@ static void reply_cut(struct reply *reply, const struct cluster_state *cluster,
     reply_bulk_string(reply, "archive");
     reply_int(reply, archive_refusal(cluster->archive) == NULL);
     reply_bulk_string(reply, "indexes");
-    reply_array(reply, cluster->replicas->shard_count);
-    for (uint32_t shard = 0; shard < cluster->replicas->shard_count; shard++)
+    reply_array(reply, backup_export_shard_count(export));
+    for (uint32_t shard = 0; shard < backup_export_shard_count(export); shard++)
         reply_int(reply, (int64_t)backup_export_last_index(export, shard));
     reply_bulk_string(reply, "members");
     reply_members(reply, cluster, has_tls);
@@ -228,7 +228,7 @@ static void base_command(struct call *c)
         call_error(c, "ERR syntax error");
         return;
     }
-    uint32_t count = ((const struct backups *)call_context(c))->cluster->replicas->shard_count;
+    uint32_t count = backup_export_shard_count(export);
     int64_t shard = 0;
     if (c->argc == 4 && !call_parse_int_range(c, 2, 0, count - 1, &shard, "ERR no such shard"))
         return;
@@ -249,10 +249,10 @@ static bool parse_indexes(struct call *c, uint64_t *indexes)
 
 static void log_command(struct call *c)
 {
-    uint32_t count = ((const struct backups *)call_context(c))->cluster->replicas->shard_count;
     struct backup_export *export = find_export_for_stream(c);
     if (export == NULL)
         return;
+    uint32_t count = backup_export_shard_count(export);
     uint64_t *indexes = mem_alloc(count * sizeof(*indexes));
     if ((uint32_t)c->argc - 2 != count) {
         call_error(c, "ERR one index is needed for each of the %" PRIu32 " shards", count);

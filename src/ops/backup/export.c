@@ -18,6 +18,7 @@ enum stream { STREAM_NONE, STREAM_LOG, STREAM_BASE };
 
 struct backup_export {
     const struct cluster_state *cluster;
+    uint32_t shard_count; /* at the beginning; the export fails if the node gains a shard */
     uint64_t deadline_us; /* for the beginning of the cut, in microseconds since boot */
     uint64_t wanted_us;   /* the time that all watermarks must reach; 0: not chosen yet */
     bool has_rows, has_time;
@@ -47,10 +48,11 @@ struct backup_export *backup_export_new(const struct cluster_state *cluster, boo
 {
     struct backup_export *export = mem_zero(sizeof(*export));
     export->cluster = cluster;
+    export->shard_count = cluster->replicas->shard_count;
     export->deadline_us = cluster->now->boot_us + PREPARE_MAX_US;
     export->has_rows = has_rows;
-    export->last_indexes = mem_zero(cluster->replicas->shard_count * sizeof(*export->last_indexes));
-    export->next_indexes = mem_zero(cluster->replicas->shard_count * sizeof(*export->next_indexes));
+    export->last_indexes = mem_zero(export->shard_count * sizeof(*export->last_indexes));
+    export->next_indexes = mem_zero(export->shard_count * sizeof(*export->next_indexes));
     return export;
 }
 
@@ -119,7 +121,7 @@ static enum backup_export_state take_cut(struct backup_export *export, bool is_a
         return BACKUP_EXPORT_WAITING;
     export->has_time = true;
     export->time_us = cut_time_us(export->cut);
-    for (uint32_t shard = 0; shard < cluster->replicas->shard_count; shard++)
+    for (uint32_t shard = 0; shard < export->shard_count; shard++)
         export->last_indexes[shard] = cut_log_index(export->cut, shard);
     if (!export->has_rows) {
         cut_free(export->cut);
@@ -179,7 +181,7 @@ static enum backup_export_state produce_log(struct backup_export *export)
     if (archive_refusal(export->cluster->archive) != NULL)
         return fail(export, "NOLOG", "this node has no archive, because archive-keep is 0");
     while (status == ARCHIVE_OK && export->out.size < PART_SIZE &&
-           export->shard < export->cluster->replicas->shard_count) {
+           export->shard < export->shard_count) {
         if (export->rows.size > 0) {
             copy_rows(export);
         } else if (export->next_indexes[export->shard] <= export->last_indexes[export->shard]) {
@@ -237,7 +239,7 @@ static enum backup_export_state produce_base(struct backup_export *export)
 {
     if (export->has_source_failed)
         return fail(export, "TRYAGAIN", row_source_error(export->cursor->source));
-    if (export->out.size > 0 || export->shard == export->cluster->replicas->shard_count)
+    if (export->out.size > 0 || export->shard == export->shard_count)
         return BACKUP_EXPORT_READY;
     export->job = (struct job){.run = read_rows, .done = end_job, .owner = export};
     export->has_job = cut_submit(export->cut, &export->job);
@@ -256,6 +258,8 @@ enum backup_export_state backup_export_poll(struct backup_export *export)
         return BACKUP_EXPORT_FAILED;
     if (export->has_job)
         return BACKUP_EXPORT_WAITING;
+    if (export->shard_count != cluster->replicas->shard_count)
+        return fail(export, "TRYAGAIN", CUT_SPLIT_TEXT);
     if (!export->has_time)
         return take_cut(export, is_archive_ready);
     if (export->stream == STREAM_NONE)
@@ -270,7 +274,13 @@ const char *backup_export_error(const struct backup_export *export)
 
 bool backup_export_has_gap(const struct backup_export *export)
 {
-    return export->error.size > 0 && export->stream == STREAM_LOG;
+    return export->error.size > 0 && export->stream == STREAM_LOG &&
+           export->shard_count == export->cluster->replicas->shard_count;
+}
+
+uint32_t backup_export_shard_count(const struct backup_export *export)
+{
+    return export->shard_count;
 }
 
 uint64_t backup_export_time_us(const struct backup_export *export)
@@ -301,13 +311,12 @@ bool backup_export_has_opened_base(const struct backup_export *export)
 void backup_export_open_log(struct backup_export *export, const uint64_t *first_indexes)
 {
     reset_stream(export, STREAM_LOG);
-    memcpy(export->next_indexes, first_indexes,
-           export->cluster->replicas->shard_count * sizeof(*first_indexes));
+    memcpy(export->next_indexes, first_indexes, export->shard_count * sizeof(*first_indexes));
 }
 
 void backup_export_open_base(struct backup_export *export, uint32_t shard, struct bytes first_key)
 {
-    ASSERT(shard < export->cluster->replicas->shard_count);
+    ASSERT(shard < export->shard_count);
     reset_stream(export, STREAM_BASE);
     export->shard = shard;
     buf_append(&export->first_key, first_key);

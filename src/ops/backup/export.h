@@ -34,6 +34,7 @@ bool backup_export_has_gap(const struct backup_export *export);
 
 /* ---- REQUIRES: a poll has returned READY ---- */
 
+uint32_t backup_export_shard_count(const struct backup_export *export); /* of its cut */
 uint64_t backup_export_time_us(const struct backup_export *export);
 uint64_t backup_export_last_index(const struct backup_export *export, uint32_t shard);
 

@@ -46,9 +46,17 @@ static bool has_known_leader(const struct cluster_state *cluster, uint32_t shard
     return shard_leader(cluster_shard(cluster, shard)) != 0;
 }
 
+/* Clients fail if a slot has no master. So a shard that a split has just added shows the members of
+ * shard 0, which it will have, too. */
+static const struct members *members_of_shard(const struct cluster_state *cluster, uint32_t shard)
+{
+    const struct shard *replica = cluster_shard(cluster, shard);
+    return shard_awaits_first_rows(replica) ? cluster_members(cluster) : shard_members(replica);
+}
+
 static bool is_member_of_shard(const struct cluster_state *cluster, uint32_t shard, uint64_t id)
 {
-    return members_find(shard_members(cluster_shard(cluster, shard)), id) != NULL;
+    return members_find(members_of_shard(cluster, shard), id) != NULL;
 }
 
 /* Returns the master of a shard, which is its leader. During an election, returns this node,
@@ -58,7 +66,7 @@ static uint64_t master_of_shard(const struct cluster_state *cluster, uint32_t sh
 {
     uint64_t last = shard_last_leader(cluster_shard(cluster, shard)),
              own = cluster->identity->node_id;
-    const struct members *members = shard_members(cluster_shard(cluster, shard));
+    const struct members *members = members_of_shard(cluster, shard);
     /* A new node can know the leader before its log names any member. */
     if (members->count == 0)
         return 0;
@@ -131,7 +139,7 @@ static void reply_slots_node(const struct cluster_state *cluster, struct call *c
 static uint32_t list_voters(const struct cluster_state *cluster, uint32_t shard,
                             struct members *out)
 {
-    const struct members *members = shard_members(cluster_shard(cluster, shard));
+    const struct members *members = members_of_shard(cluster, shard);
     uint64_t leader = master_of_shard(cluster, shard);
     *out = (struct members){0};
     for (uint32_t i = 0; i < members->count; i++) {

@@ -59,6 +59,7 @@ struct cut {
     struct job *owner_job; /* the job that `job` runs; NULL: none is in progress */
     bool is_paced;         /* the job rests after its work (base/os/pace.h) */
     char error[512];
+    uint32_t shard_count; /* at cut_begin; the cut fails if the node gains a shard */
     struct cut_shard shards[];
 };
 
@@ -90,6 +91,7 @@ struct cut *cut_begin(struct cuts *cuts)
     uint32_t count = cuts->options.replicas->shard_count;
     struct cut *cut = mem_zero(sizeof(*cut) + count * sizeof(cut->shards[0]));
     cut->cuts = cuts;
+    cut->shard_count = count;
     cut->sources = mem_zero(count * sizeof(struct row_source *));
     list_init(&cut->link);
     if (cuts->is_stopped) {
@@ -162,7 +164,7 @@ uint64_t cut_log_index(const struct cut *cut, uint32_t shard)
 
 uint32_t cut_shard_count(const struct cut *cut)
 {
-    return cut->cuts->options.replicas->shard_count;
+    return cut->shard_count;
 }
 
 struct row_source *const *cut_sources(const struct cut *cut)
@@ -377,7 +379,7 @@ void cuts_free(struct cuts *cuts)
 
 static void wake_shards_for_flush(const struct cut *cut)
 {
-    REPLICAS_FOR_EACH(cut->cuts->options.replicas, id) {
+    for (uint32_t id = 0; id < cut->shard_count; id++) {
         struct shard *shard = replicas_get(cut->cuts->options.replicas, id);
         if (shard_flushed_index(shard) < cut->shards[id].flush_index)
             shard_request_turn(shard);
@@ -423,8 +425,9 @@ bool cuts_need_flush(const struct cuts *cuts, uint32_t shard)
 {
     for (const struct list *at = cuts->all.next; at != &cuts->all; at = at->next) {
         const struct cut *cut = CONTAINER_OF(at, struct cut, link);
-        if (shard_flushed_index(replicas_get(cuts->options.replicas, shard)) <
-            cut->shards[shard].flush_index)
+        if (shard < cut->shard_count &&
+            shard_flushed_index(replicas_get(cuts->options.replicas, shard)) <
+                cut->shards[shard].flush_index)
             return true;
     }
     return false;
@@ -435,13 +438,24 @@ bool cuts_need_turn(const struct cuts *cuts)
     return cuts->needs_turn;
 }
 
-void cuts_stop(struct cuts *cuts)
+static void fail_all(struct cuts *cuts, const char *why)
 {
     struct list *at, *after;
-    cuts->is_stopped = true;
     LIST_FOR_EACH(at, after, &cuts->all) {
         struct cut *cut = CONTAINER_OF(at, struct cut, link);
         if (cut->state != CUT_FAILED)
-            fail(cut, STOPPING_TEXT);
+            fail(cut, why);
     }
+}
+
+void cuts_handle_split(struct cuts *cuts)
+{
+    fail_all(cuts, CUT_SPLIT_TEXT);
+    cuts->needs_turn |= cuts->count > 0;
+}
+
+void cuts_stop(struct cuts *cuts)
+{
+    cuts->is_stopped = true;
+    fail_all(cuts, STOPPING_TEXT);
 }

@@ -12,7 +12,7 @@
  *
  * Until it is freed, a cut keeps a LevelDB snapshot and at most two row buffers of each shard. So
  * rows that are replaced in the meantime still need disk space. A ready cut fails if LevelDB has an
- * error, a received snapshot replaces the rows, or the node stops.
+ * error, a received snapshot replaces the rows, a shard is split, or the node stops.
  *
  * All functions run on the loop and do not block. */
 #pragma once
@@ -26,6 +26,8 @@ enum {
     CUTS_MAX = 8,                       /* cuts of one node at the same time */
     CUT_WAIT_MAX_US = 10 * 1000 * 1000, /* a cut fails if it is not ready after this time */
 };
+
+#define CUT_SPLIT_TEXT "a shard was split meanwhile; try again"
 
 enum cut_state {
     CUT_WAITING, /* for the leaders of the shards, or for entries that are not applied yet */
@@ -108,6 +110,9 @@ bool cuts_need_flush(const struct cuts *cuts, uint32_t shard);
 
 /* Returns whether the loop must not sleep, because the next turn sends requests for a cut. */
 bool cuts_need_turn(const struct cuts *cuts);
+
+/* Fails all present cuts, because the node has gained a shard. A job in progress still ends. */
+void cuts_handle_split(struct cuts *cuts);
 
 /* Fails all present and future cuts, because the node stops. A job in progress still ends. */
 void cuts_stop(struct cuts *cuts);

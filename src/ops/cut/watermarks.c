@@ -2,6 +2,7 @@
 
 #include "base/codec/fields.h"
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "exec/turn.h"
 
 /* A leader that cannot propose now, for example during a long script, tries again this soon. */
@@ -16,7 +17,7 @@ struct watermarks {
     struct watermarks_options options;
     uint64_t wanted_us; /* what the readers of this node have requested */
     bool is_active;     /* a watermark may be behind a request */
-    struct shard_mark shards[];
+    struct shard_mark *shards;
 };
 
 static uint64_t later_of(uint64_t a_us, uint64_t b_us)
@@ -151,8 +152,8 @@ uint64_t watermarks_deadline_us(const struct watermarks *marks)
 struct watermarks *watermarks_new(const struct watermarks_options *options)
 {
     static const struct rpc_handler handler = {.name = "Watermarks", .on_request = receive_request};
-    struct watermarks *marks =
-        mem_zero(sizeof(*marks) + options->replicas->shard_count * sizeof(marks->shards[0]));
+    struct watermarks *marks = mem_zero(sizeof(*marks));
+    marks->shards = stable_array_new(SHARD_SET_MAX, sizeof(*marks->shards));
     marks->options = *options;
     rpc_register(options->rpc, RPC_WATERMARK, &handler, marks);
     return marks;
@@ -160,5 +161,8 @@ struct watermarks *watermarks_new(const struct watermarks_options *options)
 
 void watermarks_free(struct watermarks *marks)
 {
+    if (marks == NULL)
+        return;
+    stable_array_free(marks->shards);
     mem_free(marks);
 }

@@ -5,19 +5,17 @@
 #include <unistd.h>
 
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 
-bool mailbox_init(struct mailbox *mailbox, const struct slot_map *slot_map, int loop_fd)
+bool mailbox_init(struct mailbox *mailbox, int loop_fd)
 {
     int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (fd < 0)
         return false;
-    uint32_t count = slot_map_table(slot_map)->shard_count;
-    *mailbox = (struct mailbox){.slots = mem_zero(count * sizeof(*mailbox->slots)),
-                                .slot_map = mem_alloc(sizeof(*slot_map)),
-                                .count = count,
+    *mailbox = (struct mailbox){.slots = stable_array_new(SHARD_SET_MAX, sizeof(*mailbox->slots)),
+                                .slot_map = mem_alloc(sizeof(*mailbox->slot_map)),
                                 .loop_fd = loop_fd,
                                 .thread_fd = fd};
-    *mailbox->slot_map = *slot_map;
     return true;
 }
 
@@ -36,18 +34,20 @@ void mailbox_fini(struct mailbox *mailbox)
     if (mailbox->slots == NULL)
         return;
     clear_slots(mailbox);
-    mem_free(mailbox->slots);
+    stable_array_free(mailbox->slots);
     mem_free(mailbox->slot_map);
     (void)close(mailbox->thread_fd);
 }
 
-bool mailbox_reset(struct mailbox *mailbox)
+bool mailbox_reset(struct mailbox *mailbox, const struct slot_map *slot_map)
 {
     for (uint32_t shard = 0; shard < mailbox->count; shard++) {
         if (mailbox->slots[shard].state == SLOT_SENT)
             return false;
     }
     clear_slots(mailbox);
+    *mailbox->slot_map = *slot_map;
+    mailbox->count = slot_map_table(slot_map)->shard_count;
     mailbox->order = MAILBOX_CONTINUE;
     return true;
 }

@@ -39,18 +39,19 @@ struct mailbox {
     atomic_bool skips_unsupported;
     /* All voters have had appendfsync always since the attempt began. */
     atomic_bool are_commits_synced;
-    bool has_transactions;  /* exec_has_transactions, which never changes */
+    bool has_transactions;  /* exec_has_transactions for this map */
     int loop_fd, thread_fd; /* the eventfds that wake the two threads */
 };
 
-/* Copies the map, and borrows loop_fd. Returns false if the process has no descriptor left. */
-MUST_USE bool mailbox_init(struct mailbox *mailbox, const struct slot_map *slot_map, int loop_fd);
+/* Borrows loop_fd. Returns false if the process has no descriptor left. */
+MUST_USE bool mailbox_init(struct mailbox *mailbox, int loop_fd);
 void mailbox_fini(struct mailbox *mailbox); /* A zeroed struct is legal. */
 
 /* ---- for the loop ---- */
 
-/* Prepares the mailbox for a new job. Returns false while a request of the last job is SENT. */
-MUST_USE bool mailbox_reset(struct mailbox *mailbox);
+/* Prepares the mailbox for a new job, with a copy of the map. Returns false while a request of the
+ * last job is SENT. */
+MUST_USE bool mailbox_reset(struct mailbox *mailbox, const struct slot_map *slot_map);
 /* Has no effect if the thread already has a stricter order. */
 void mailbox_give_order(struct mailbox *mailbox, enum mailbox_order order);
 void mailbox_answer(struct mailbox *mailbox, uint32_t shard, struct bytes reply);

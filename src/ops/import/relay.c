@@ -2,6 +2,7 @@
 
 #include "base/codec/upstream.h"
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "ops/import/shard_tag.h"
 #include "router/forward/origin.h"
 #include "server/internal/internal_client.h"
@@ -15,8 +16,10 @@ struct relay_shard {
 };
 
 struct relay {
+    struct internal_clients *clients;
     struct mailbox *mailbox;
-    struct relay_shard shards[];
+    uint32_t count; /* of the shards that have a client */
+    struct relay_shard *shards;
 };
 
 static void handle_answer(void *context, const struct origin_answer *answer)
@@ -47,19 +50,33 @@ void relay_send(struct relay *relay)
 
 struct relay *relay_new(struct internal_clients *clients, struct mailbox *mailbox)
 {
-    struct relay *relay = mem_zero(sizeof(*relay) + mailbox->count * sizeof(*relay->shards));
+    struct relay *relay = mem_zero(sizeof(*relay));
+    relay->clients = clients;
     relay->mailbox = mailbox;
-    for (uint32_t id = 0; id < mailbox->count; id++) {
-        relay->shards[id].tag = shard_tag_find(mailbox->slot_map, id);
-        relay->shards[id].client =
-            internal_client_new(clients, UPSTREAM_CLIENT_FIRST + id, id, handle_answer, mailbox);
-    }
+    relay->shards = stable_array_new(SHARD_SET_MAX, sizeof(*relay->shards));
     return relay;
+}
+
+void relay_update_shards(struct relay *relay)
+{
+    struct mailbox *mailbox = relay->mailbox;
+    if (relay->count == mailbox->count)
+        return;
+    /* The old tag of a shard may belong to the new shard of its split. */
+    for (uint32_t id = 0; id < mailbox->count; id++)
+        relay->shards[id].tag = shard_tag_find(mailbox->slot_map, id);
+    for (uint32_t id = relay->count; id < mailbox->count; id++)
+        relay->shards[id].client = internal_client_new(relay->clients, UPSTREAM_CLIENT_FIRST + id,
+                                                       id, handle_answer, mailbox);
+    relay->count = mailbox->count;
 }
 
 void relay_free(struct relay *relay)
 {
-    for (uint32_t id = 0; relay != NULL && id < relay->mailbox->count; id++)
+    if (relay == NULL)
+        return;
+    for (uint32_t id = 0; id < relay->count; id++)
         internal_client_free(relay->shards[id].client);
+    stable_array_free(relay->shards);
     mem_free(relay);
 }

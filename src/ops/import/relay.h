@@ -11,5 +11,8 @@ struct relay;
 struct relay *relay_new(struct internal_clients *clients, struct mailbox *mailbox);
 void relay_free(struct relay *relay); /* NULL is legal. REQUIRES: exec executes nothing more. */
 
+/* To be called after each mailbox_reset that has succeeded. */
+void relay_update_shards(struct relay *relay);
+
 /* Sends the slots that are REQUESTED. To be called in the phase that executes requests. */
 void relay_send(struct relay *relay);

@@ -121,7 +121,7 @@ static void copy_settings(struct attempt *attempt, const struct config *config,
 
 static bool create_thread(struct upstream *upstream)
 {
-    if (!mailbox_init(&upstream->mailbox, upstream->cluster.slot_map, upstream->wake_fd))
+    if (!mailbox_init(&upstream->mailbox, upstream->wake_fd))
         return false;
     upstream->relay = relay_new(upstream->internal_clients, &upstream->mailbox);
     upstream->worker = worker_new("quoin-import", 1, 1, upstream->wake_fd);
@@ -148,8 +148,9 @@ static void check_sync_mode(struct upstream *upstream)
 static void begin_attempt(struct upstream *upstream, const struct upstream_target *target)
 {
     if ((upstream->worker == NULL && !create_thread(upstream)) ||
-        !mailbox_reset(&upstream->mailbox))
+        !mailbox_reset(&upstream->mailbox, upstream->cluster.slot_map))
         return;
+    relay_update_shards(upstream->relay);
     upstream->attempt = (struct attempt){.mailbox = &upstream->mailbox,
                                          .table = upstream->requests->sessions->table,
                                          .log = upstream->cluster.log,
@@ -187,16 +188,23 @@ static bool is_finished(const struct upstream *upstream, const struct upstream_t
     return true;
 }
 
+/* An attempt divides the commands by its copy of the map, so a split ends it. */
+static bool precedes_split(const struct upstream *upstream)
+{
+    return upstream->mailbox.count != upstream->cluster.replicas->shard_count;
+}
+
 static bool has_other_settings(const struct upstream *upstream)
 {
-    return upstream->attempt.settings.target.epoch != upstream->epoch || upstream->has_new_skipping;
+    return upstream->attempt.settings.target.epoch != upstream->epoch ||
+           upstream->has_new_skipping || precedes_split(upstream);
 }
 
 static void update_attempt(struct upstream *upstream, const struct upstream_target *target,
                            bool is_stopping)
 {
     bool may_run = !is_stopping && is_responsible(upstream, target);
-    if (upstream->is_running && !may_run)
+    if (upstream->is_running && (!may_run || precedes_split(upstream)))
         mailbox_give_order(&upstream->mailbox, MAILBOX_ABORT);
     else if (upstream->is_running && upstream->attempt.settings.target.epoch != upstream->epoch)
         mailbox_give_order(&upstream->mailbox, MAILBOX_FINISH);
@@ -375,7 +383,7 @@ void upstream_execute(struct upstream *upstream, bool is_stopping)
         (void)worker_complete_jobs(upstream->worker);
     if (upstream->is_running || upstream->epoch != upstream->finished_epoch)
         update_attempt(upstream, &target, is_stopping);
-    if (upstream->is_running) {
+    if (upstream->is_running && !precedes_split(upstream)) {
         check_sync_mode(upstream);
         relay_send(upstream->relay);
     }

@@ -13,7 +13,9 @@ static void activate_all(struct active_set *active_set)
 
 void active_set_attach(struct replicas *replicas)
 {
-    struct active_set *active_set = replicas->active_set = mem_zero(sizeof(*active_set));
+    if (replicas->active_set == NULL)
+        replicas->active_set = mem_zero(sizeof(*replicas->active_set));
+    struct active_set *active_set = replicas->active_set;
     active_set->replicas = replicas;
     REPLICAS_FOR_EACH(replicas, id)
         replicas_get(replicas, id)->active_set = active_set;

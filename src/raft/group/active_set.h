@@ -29,8 +29,9 @@ struct active_set {
     uint32_t first; /* advances in each turn, for resources that the shards must get in turn */
 };
 
-/* Gives the replicas an active set, in which they are all active at first. active_set_detach frees
- * it, if there is one; the shards must still exist. */
+/* Gives the replicas an active set unless they have one, and activates them all. This is legal in
+ * the middle of a turn. active_set_detach frees it, if there is one; the shards must still
+ * exist. */
 void active_set_attach(struct replicas *replicas);
 void active_set_detach(struct replicas *replicas);
 

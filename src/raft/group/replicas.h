@@ -8,7 +8,9 @@
 
 /* The owner sets shard_count, and all other fields to zero. */
 struct replicas {
-    uint32_t shard_count;          /* of the cluster; the ids are below this number */
+    /* Of the cluster, as far as this node has applied its splits; the ids are below this number. It
+     * may grow in the middle of a turn (node/shards.c). */
+    uint32_t shard_count;
     struct active_set *active_set; /* NULL: each turn visits all replicas (active_set.h) */
     /* Followers take no further large entries while the backlogs together exceed their limits by
      * more bytes than this (backlog.c). 0: no limit. The owner may change it at any time. */
@@ -16,13 +18,14 @@ struct replicas {
     struct shard *by_id[SHARD_SET_MAX];
 };
 
-/* The table does not own the shard. REQUIRES: it has no shard with this id, and no active set. */
+/* The table does not own the shard. The id shard_count raises this number. If there is an active
+ * set, active_set_attach must be called next. REQUIRES: the table has no shard with this id. */
 static inline void replicas_add(struct replicas *replicas, struct shard *shard)
 {
     uint32_t id = shard_id(shard);
-    ASSERT(id < replicas->shard_count && replicas->by_id[id] == NULL &&
-           replicas->active_set == NULL);
+    ASSERT(id <= replicas->shard_count && id < SHARD_SET_MAX && replicas->by_id[id] == NULL);
     replicas->by_id[id] = shard;
+    replicas->shard_count += id == replicas->shard_count;
 }
 
 /* Returns NULL if this node has no such replica. */

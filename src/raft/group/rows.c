@@ -132,6 +132,11 @@ bool shard_has_lost_rows(const struct shard *shard)
     return shard->has_lost_rows;
 }
 
+bool shard_awaits_first_rows(const struct shard *shard)
+{
+    return shard->id > 0 && shard->has_lost_rows && shard->members.count == 0;
+}
+
 bool shard_has_other_voters(const struct shard *shard)
 {
     for (uint32_t i = 0; i < shard->members.count; i++) {

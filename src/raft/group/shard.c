@@ -469,6 +469,11 @@ uint64_t shard_log_tail_max(const struct shard *shard)
     return shard->tail_max;
 }
 
+void shard_set_log_tail_max(struct shard *shard, uint64_t size)
+{
+    shard->tail_max = size;
+}
+
 uint64_t shard_log_bytes_above(const struct shard *shard, uint64_t index)
 {
     const struct entry_log *log = &shard->log;

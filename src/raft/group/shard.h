@@ -314,6 +314,7 @@ bool shard_log_is_full(const struct shard *shard);
 uint64_t shard_log_bytes_above(const struct shard *shard, uint64_t index);
 /* Returns the maximum bytes of old entries that the log keeps for slow followers. */
 uint64_t shard_log_tail_max(const struct shard *shard);
+void shard_set_log_tail_max(struct shard *shard, uint64_t size); /* for the next compaction */
 
 /* ---- reading rows ---- */
 
@@ -403,6 +404,10 @@ const char *shard_damage_text(const struct shard *shard);
 
 /* True until a snapshot has replaced the lost rows. */
 bool shard_has_lost_rows(const struct shard *shard);
+
+/* True if the replica comes from a split, and has had neither rows nor members yet. Its rows count
+ * as lost, but this is no fault of the node, and its empty member list says nothing. */
+bool shard_awaits_first_rows(const struct shard *shard);
 
 /* True if the shard has voters besides this node. They have the same rows, so a snapshot can
  * replace damaged ones. Without other voters, a node continues with the rows that can still be

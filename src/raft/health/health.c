@@ -1,6 +1,7 @@
 #include "raft/health/health.h"
 
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "raft/health/internal.h"
 
 enum {
@@ -23,7 +24,7 @@ void health_free(struct health *health)
     if (health == NULL)
         return;
     mem_free(health->ballast.path);
-    mem_free(health->shards);
+    stable_array_free(health->shards);
     mem_free(health);
 }
 
@@ -36,10 +37,19 @@ void health_begin_watching(struct health *health, const struct health_subjects *
 {
     ASSERT(health->subjects.replicas == NULL && subjects->replicas->shard_count > 0);
     health->subjects = *subjects;
-    health->shards = mem_zero(subjects->replicas->shard_count * sizeof(*health->shards));
+    health->shards = stable_array_new(SHARD_SET_MAX, sizeof(*health->shards));
+    REPLICAS_FOR_EACH(subjects->replicas, id)
+        health_add_shard(health, id);
     broken_link_register(health);
     voter_space_register(health);
     ballast_reserve(health);
+}
+
+void health_add_shard(struct health *health, uint32_t shard)
+{
+    health->shards[shard].level.users_fit_us = health->now_us;
+    if (health->log_stall.is_stalled)
+        shard_set_electable(replicas_get(health->subjects.replicas, shard), false);
 }
 
 bool health_step(struct health *health, uint64_t boot_us)

@@ -60,6 +60,8 @@ struct health_subjects {
 /* Begins to watch these objects and reserves the ballast file. Blocks. Call this once, after
  * everything is open. */
 void health_begin_watching(struct health *health, const struct health_subjects *subjects);
+/* To be called after a shard was added to the replicas. */
+void health_add_shard(struct health *health, uint32_t shard);
 
 /* Looks for all problems except disk space, and reacts to them. Call this once per turn, before
  * commands are executed. Returns true if the result of health_find_stall may have changed. */

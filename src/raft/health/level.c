@@ -188,7 +188,9 @@ void level_step(struct health *health)
     enum health_level worst = HEALTH_OK;
     for (uint32_t id = 0; id < health->subjects.replicas->shard_count; id++) {
         update_shard(health, id);
-        worst = worse_of(worst, health_level_of_shard(health, id));
+        /* Otherwise each split would make all nodes sick for a moment. */
+        if (!shard_awaits_first_rows(replicas_get(health->subjects.replicas, id)))
+            worst = worse_of(worst, health_level_of_shard(health, id));
     }
     if (worst != health->level) {
         health->level = worst;

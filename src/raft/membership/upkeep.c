@@ -1,6 +1,7 @@
 /* A leader regularly proposes changes of members. In shard 0, these are the changes that operators
  * have requested. In the other shards, they make the members equal to those of shard 0. */
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "raft/membership/formation.h"
 #include "raft/membership/internal.h"
 #include "raft/membership/plan.h"
@@ -294,7 +295,7 @@ struct membership *membership_new(const struct membership_options *options)
 {
     struct membership *membership = mem_zero(sizeof(*membership));
     membership->options = *options;
-    membership->upkeep = mem_zero(options->replicas->shard_count * sizeof(*membership->upkeep));
+    membership->upkeep = stable_array_new(SHARD_SET_MAX, sizeof(*membership->upkeep));
     register_invitations(membership);
     reports_register(membership);
     rejoin_compare_with_list(membership);
@@ -305,6 +306,6 @@ void membership_free(struct membership *membership)
 {
     if (membership == NULL)
         return;
-    mem_free(membership->upkeep);
+    stable_array_free(membership->upkeep);
     mem_free(membership);
 }

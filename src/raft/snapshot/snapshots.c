@@ -2,17 +2,23 @@
 #include "raft/snapshot/internal.h"
 
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 
 struct snapshots *snapshots_new(const struct snapshots_options *options)
 {
     ASSERT(options->replicas->shard_count > 0 && options->installed != NULL);
     struct snapshots *snapshots = mem_zero(sizeof(*snapshots));
     snapshots->options = *options;
-    snapshots->receiving = mem_zero(options->replicas->shard_count * sizeof(*snapshots->receiving));
-    snapshots->retention = mem_zero(options->replicas->shard_count * sizeof(*snapshots->retention));
-    for (uint32_t id = 0; id < options->replicas->shard_count; id++)
-        snapshots->retention[id].lowest = UINT64_MAX;
+    snapshots->receiving = stable_array_new(SHARD_SET_MAX, sizeof(*snapshots->receiving));
+    snapshots->retention = stable_array_new(SHARD_SET_MAX, sizeof(*snapshots->retention));
+    REPLICAS_FOR_EACH(options->replicas, id)
+        snapshots_add_shard(snapshots, id);
     return snapshots;
+}
+
+void snapshots_add_shard(struct snapshots *snapshots, uint32_t shard)
+{
+    snapshots->retention[shard].lowest = UINT64_MAX;
 }
 
 void snapshots_free(struct snapshots *snapshots)
@@ -29,8 +35,8 @@ void snapshots_free(struct snapshots *snapshots)
             store_import_fini(&receiving->import);
         receiving_free(receiving);
     }
-    mem_free(snapshots->receiving);
-    mem_free(snapshots->retention);
+    stable_array_free(snapshots->receiving);
+    stable_array_free(snapshots->retention);
     mem_free(snapshots);
 }
 

@@ -53,6 +53,8 @@ struct snapshots_limits {
 struct snapshots;
 
 struct snapshots *snapshots_new(const struct snapshots_options *options);
+/* To be called after a shard was added to the replicas. Legal in options.installed. */
+void snapshots_add_shard(struct snapshots *snapshots, uint32_t shard);
 /* REQUIRES: no job of the component is in progress. NULL is legal. */
 void snapshots_free(struct snapshots *snapshots);
 

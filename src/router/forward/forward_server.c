@@ -4,6 +4,7 @@
 #include "base/util/hash_index.h"
 #include "base/util/list.h"
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "router/forward/effect.h"
 #include "router/forward/mutants.h"
 #include "router/forward/read_sample.h"
@@ -87,14 +88,20 @@ struct forward_server *forward_server_new(struct transport *transport, uint32_t 
 {
     struct forward_server *server = mem_zero(sizeof(*server));
     server->transport = transport;
-    server->shard_count = shard_count;
-    server->shards = mem_zero(shard_count * sizeof(*server->shards));
+    server->shards = stable_array_new(SLOT_TABLE_SHARDS_MAX, sizeof(*server->shards));
     for (uint32_t id = 0; id < shard_count; id++)
-        list_init(&server->shards[id].visits);
+        forward_server_add_shard(server, id);
     list_init(&server->ready);
     list_init(&server->stalled);
     list_init(&server->dropped);
     return server;
+}
+
+void forward_server_add_shard(struct forward_server *server, uint32_t shard)
+{
+    ASSERT(shard == server->shard_count && shard < SLOT_TABLE_SHARDS_MAX);
+    server->shard_count++;
+    list_init(&server->shards[shard].visits);
 }
 
 struct forward_server_identity forward_server_identity(const struct forward_server_client *client)
@@ -340,7 +347,7 @@ void forward_server_free(struct forward_server *server)
     }
     hash_index_fini(&server->clients);
     buf_free(&server->started);
-    mem_free(server->shards);
+    stable_array_free(server->shards);
     mem_free(server);
 }
 

@@ -42,6 +42,8 @@ struct forward_server;
 struct forward_server_client; /* a client of another node, as far as it uses one shard */
 
 struct forward_server *forward_server_new(struct transport *transport, uint32_t shard_count);
+/* REQUIRES: `shard` is the next free id. */
+void forward_server_add_shard(struct forward_server *server, uint32_t shard);
 /* Ends all requests, because the process ends. */
 void forward_server_drop_all(struct forward_server *server);
 /* NULL is legal. REQUIRES: the executor has released all clients. */

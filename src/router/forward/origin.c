@@ -1,5 +1,7 @@
 /* The requests of the clients, from origin_send to origin_next_answer. */
+#include "base/codec/split_rows.h"
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "router/forward/origin_internal.h"
 #include "router/forward/read_sample.h"
 
@@ -8,15 +10,22 @@ struct origin *origin_new(const struct origin_options *options)
     ASSERT(options->node != 0 && options->incarnation != 0 && options->shard_count > 0);
     struct origin *origin = mem_zero(sizeof(*origin));
     origin->options = *options;
-    origin->shards = mem_zero(options->shard_count * sizeof(*origin->shards));
-    for (uint32_t id = 0; id < options->shard_count; id++) {
-        origin->shards[id].id = id;
-        list_init(&origin->shards[id].requests);
-        list_init(&origin->shards[id].unapplied);
-    }
+    origin->options.shard_count = 0;
+    origin->shards = stable_array_new(SLOT_TABLE_SHARDS_MAX, sizeof(*origin->shards));
+    for (uint32_t id = 0; id < options->shard_count; id++)
+        origin_add_shard(origin, id);
     list_init(&origin->answers);
     list_init(&origin->pending);
     return origin;
+}
+
+void origin_add_shard(struct origin *origin, uint32_t shard)
+{
+    ASSERT(shard == origin->options.shard_count && shard < SLOT_TABLE_SHARDS_MAX);
+    origin->options.shard_count++;
+    origin->shards[shard].id = shard;
+    list_init(&origin->shards[shard].requests);
+    list_init(&origin->shards[shard].unapplied);
 }
 
 static void free_request(struct origin_request *request)
@@ -47,7 +56,7 @@ void origin_free(struct origin *origin)
     hash_index_fini(&origin->requests);
     for (uint32_t id = 0; id < origin->options.shard_count; id++)
         buf_free(&origin->shards[id].read_sample);
-    mem_free(origin->shards);
+    stable_array_free(origin->shards);
     mem_free(origin);
 }
 

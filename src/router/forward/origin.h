@@ -173,12 +173,14 @@ struct origin_options {
     struct transport *transport; /* borrowed */
     uint64_t node;               /* id of this node */
     uint64_t incarnation;        /* random number of this process, not 0 */
-    uint32_t shard_count;
-    uint64_t timeout_us; /* the directive forward-timeout */
+    uint32_t shard_count;        /* origin_add_shard raises it */
+    uint64_t timeout_us;         /* the directive forward-timeout */
 };
 
 struct origin *origin_new(const struct origin_options *options);
 void origin_free(struct origin *origin); /* NULL is legal */
+/* Adds a shard without a known leader. REQUIRES: `shard` is the next free id. */
+void origin_add_shard(struct origin *origin, uint32_t shard);
 
 void origin_set_timeout(struct origin *origin, uint64_t timeout_us);
 /* Sets the time for all other functions, and ends requests that have waited for too long. To be

@@ -4,10 +4,12 @@
 
 #include "base/util/hash.h"
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "exec/replica/freshness_rounds.h"
 #include "exec/replica/txn_positions.h"
 #include "exec/state/events.h"
 #include "exec/state/leader.h"
+#include "raft/group/shard_set.h"
 #include "router/forward/origin.h"
 #include "server/push/client_ids.h"
 #include "server/push/invalidation.h"
@@ -58,6 +60,12 @@ struct tracked_shard {
      * be applied here only later. But each read at a leader sees it, so it needs no message. */
     uint64_t answered_index;
 };
+
+/* Returns the number of elements of tracking->shards. */
+static uint32_t count_shards(const struct tracking *tracking)
+{
+    return tracking->origin == NULL ? 0 : exec_shard_count(tracking->sessions->exec);
+}
 
 /* ---- the keys that clients have read ---- */
 
@@ -396,7 +404,7 @@ static void invalidate_all_if_lagging(struct tracking *tracking)
     if (now_us - tracking->complete_us < lag_max_us)
         return;
     uint64_t applied_us = now_us;
-    for (uint32_t id = 0; id < tracking->shard_count; id++) {
+    for (uint32_t id = 0; id < count_shards(tracking); id++) {
         uint64_t time_us = freshness_time_us(sessions->exec, id);
         applied_us = time_us < applied_us ? time_us : applied_us;
     }
@@ -644,7 +652,7 @@ static void begin_with_first_client(struct tracking *tracking)
 {
     tracking->has_local_requests = false;
     tracking->complete_us = tracking->sessions->now.boot_us;
-    for (uint32_t id = 0; id < tracking->shard_count; id++)
+    for (uint32_t id = 0; id < count_shards(tracking); id++)
         tracking->shards[id].answered_index = origin_answered_index(tracking->origin, id);
     events_track_changes(tracking->sessions->exec, true);
 }
@@ -682,8 +690,7 @@ void tracking_set_caching(struct session *session)
 void tracking_set_origin(struct tracking *tracking, const struct origin *origin)
 {
     tracking->origin = origin;
-    tracking->shard_count = exec_shard_count(tracking->sessions->exec);
-    tracking->shards = mem_zero(tracking->shard_count * sizeof(*tracking->shards));
+    tracking->shards = stable_array_new(SHARD_SET_MAX, sizeof(*tracking->shards));
 }
 
 void tracking_init(struct tracking *tracking, struct sessions *sessions, uint64_t seed)
@@ -703,8 +710,8 @@ void tracking_fini(struct tracking *tracking)
         free_old_keys(tracking);
     key_writers_fini(&tracking->writers);
     ASSERT(tracking->items == 0 && tracking->keys.count == 0);
-    for (uint32_t id = 0; id < tracking->shard_count; id++)
+    for (uint32_t id = 0; id < count_shards(tracking); id++)
         recent_changes_free(&tracking->shards[id].recent);
-    mem_free(tracking->shards);
+    stable_array_free(tracking->shards);
     hash_index_fini(&tracking->keys);
 }

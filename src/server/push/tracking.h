@@ -44,10 +44,9 @@ struct tracking {
     uint64_t prefix_count;
     struct key_writers writers;   /* only while a client has the option NOLOOP */
     struct tracked_shard *shards; /* only with an origin node */
-    uint32_t shard_count;
-    bool has_local_requests; /* This node has executed a request of a tracking client. */
-    uint64_t complete_us;    /* All changes that were committed before this time are reported. */
-    uint64_t seed;           /* seed of the hash functions */
+    bool has_local_requests;      /* This node has executed a request of a tracking client. */
+    uint64_t complete_us; /* All changes that were committed before this time are reported. */
+    uint64_t seed;        /* seed of the hash functions */
 };
 
 /* The options of CLIENT TRACKING ON. The caller of tracking_start fills it in. */

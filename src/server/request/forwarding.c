@@ -37,11 +37,17 @@ static bool is_gathering(const struct forwarded *forwarded)
     return forwarded->gather.plan.count != 0;
 }
 
+void forwarding_update_shards(struct requests *requests)
+{
+    requests->forwarding.has_many_shards =
+        requests->forwarding.origin != NULL && exec_shard_count(requests->sessions->exec) > 1;
+}
+
 void forwarding_set_origin(struct requests *requests, struct origin *origin)
 {
     ASSERT(requests->forwarding.origin == NULL && requests->sessions->count == 0);
     requests->forwarding.origin = origin;
-    requests->forwarding.has_many_shards = exec_shard_count(requests->sessions->exec) > 1;
+    forwarding_update_shards(requests);
     if (!requests->sessions->config->cluster_enabled) /* Clients of Redis Cluster are redirected. */
         leader_enable_forwarding(requests->sessions->exec);
 }
@@ -511,9 +517,16 @@ static bool has_written(const struct session *session, uint32_t shard)
 static bool continue_gathering(struct session *session, const struct origin_answer *answer)
 {
     struct forwarded *forwarded = forwarded_of(session);
+    bool is_wait = forwarded->gather.plan.rule == GATHER_MINIMA;
+    /* After a split, the replies may lack the slots of the new shard. */
+    if (!is_wait &&
+        forwarded->gather.plan.shard_count != exec_shard_count(session->sessions->exec)) {
+        gather_free(&forwarded->gather);
+        begin_gathering(session);
+        return true;
+    }
     if (gather_add(&forwarded->gather, forwarded->shard, reply_of_answer(answer)))
         return false;
-    bool is_wait = forwarded->gather.plan.rule == GATHER_MINIMA;
     uint32_t next = gather_plan_next(forwarded->gather.plan, forwarded->shard);
     while (is_wait && !has_written(session, next))
         next++;
@@ -594,6 +607,10 @@ bool forwarding_watch_keys(struct session *session, const struct bytes *keys, in
 {
     struct forwarded *forwarded = forwarded_of(session);
     uint32_t shard;
+    if (forwarded->watch != 0) { /* The client has watched keys before the first split. */
+        forwarding_end_watches(session);
+        session_spoil_watches(session);
+    }
     if (watches_add(&forwarded->watches, session, requests_of(session)->forwarding.watched_keys,
                     keys, count) ||
         !watches_next_shard(&forwarded->watches, &shard))

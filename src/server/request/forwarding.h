@@ -85,6 +85,8 @@ struct forwarded {
 /* Sets the origin node of this node. To be called once, before clients connect. With
  * `cluster-enabled yes`, it sends only the catalog writes, and clients are redirected. */
 void forwarding_set_origin(struct requests *requests, struct origin *origin);
+/* To be called after exec has gained a shard. */
+void forwarding_update_shards(struct requests *requests);
 
 /* Sets the function that gets the answers for the client ids from UPSTREAM_CLIENT_FIRST on. */
 void forwarding_set_internal_handler(struct requests *requests, forwarding_answer_fn *handle,

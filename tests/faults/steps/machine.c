@@ -162,7 +162,8 @@ void durable_step_begins(enum durable_step step)
         return;
     machine->counts[step]++;
     machine->began[step] = calls_of(machine);
-    if (machine->node != NULL && machine->node->shard_count == 1 && machine->broken == NULL)
+    if (machine->node != NULL && machine->node->replicas.shard_count == 1 &&
+        machine->broken == NULL)
         machine->broken = judge(node_shard(machine->node, 0), step);
     if (machine->on_step != NULL)
         machine->on_step(machine, step, false);

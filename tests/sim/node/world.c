@@ -697,7 +697,7 @@ static void check_shard(struct world *world, struct shard *shard)
 void world_check(struct world *world)
 {
     world->checks++;
-    for (uint32_t id = 0; id < world->node->shard_count; id++) {
+    for (uint32_t id = 0; id < world->node->replicas.shard_count; id++) {
         check_shard(world, node_shard(world->node, id));
         const struct object_cache *cache = world->node->exec->shards[id].cache;
         if (cache != NULL) /* It is not lent to a helper thread. */
@@ -727,7 +727,7 @@ static size_t count_rows(struct kv *kv)
 size_t world_rows(const struct world *world)
 {
     size_t rows = 0;
-    for (uint32_t id = 0; id < world->node->shard_count; id++) {
+    for (uint32_t id = 0; id < world->node->replicas.shard_count; id++) {
         struct kv *kv = node_shard(world->node, id)->fsm.store->kv;
         rows += kv == NULL ? 0 : count_rows(kv);
     }

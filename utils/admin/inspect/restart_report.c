@@ -34,10 +34,10 @@ static bool load_config(const struct report *report, struct config *config, stru
 static void copy_shard_states(struct report *report, const struct node *node)
 {
     struct restart_report *restart = &report->restart;
-    restart->shard_count = node->shard_count;
-    restart->shards = mem_zero((size_t)node->shard_count * sizeof(*restart->shards));
-    restart->reasons = mem_zero((size_t)node->shard_count * sizeof(*restart->reasons));
-    for (uint32_t id = 0; id < node->shard_count; id++) {
+    restart->shard_count = node->replicas.shard_count;
+    restart->shards = mem_zero((size_t)node->replicas.shard_count * sizeof(*restart->shards));
+    restart->reasons = mem_zero((size_t)node->replicas.shard_count * sizeof(*restart->reasons));
+    for (uint32_t id = 0; id < node->replicas.shard_count; id++) {
         restart->shards[id] = shard_status(node_shard(node, id));
         buf_append_string(&restart->reasons[id], restart->shards[id].start_reason);
         scratch_strip_root(report->scratch, &restart->reasons[id]);

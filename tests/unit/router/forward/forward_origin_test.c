@@ -664,6 +664,39 @@ static struct forward_server_work start_work(struct forward_server *forward_serv
     return work;
 }
 
+static void an_origin_gains_a_shard_while_a_request_is_open(void **state)
+{
+    struct fixture *f = *state;
+    struct forward_message message;
+    uint64_t number = send_sized(f, 0, 1);
+    origin_add_shard(f->origin, 3);
+    origin_set_leader(f->origin, 3, LEADER, 1);
+    assert_true(next_message(f, &message));
+    assert_true(message.kind == FORWARD_ENTER && message.shard == 3);
+    uint64_t epoch = welcome(f, 1);
+    give_receipts(f, epoch, 0, &(struct buf){0});
+    assert_int_equal(next_request(f), number);
+}
+
+static void an_origin_may_enter_a_shard_before_the_other_node_has_it(void **state)
+{
+    (void)state;
+    struct transport *transport = transport_new();
+    struct forward_server *forward_server = forward_server_new(transport, 1);
+    struct forward_message enter = {
+        .kind = FORWARD_ENTER, .shard = 1, .epoch = 1, .term = 1, .incarnation = 5};
+    assert_true(transport_open_link(transport, SELF));
+    assert_true(forward_server_receive(forward_server, SELF, &enter));
+    forward_server_add_shard(forward_server, 1);
+    forward_server_set_leadership(forward_server, 1, 2);
+    assert_false(forward_server_welcome_origins(forward_server, 1, 0));
+    enter.epoch = enter.term = 2;
+    assert_true(forward_server_receive(forward_server, SELF, &enter));
+    assert_true(forward_server_welcome_origins(forward_server, 1, 0));
+    forward_server_free(forward_server);
+    transport_free(transport);
+}
+
 static void a_reply_that_is_too_large_becomes_an_error(void **state)
 {
     (void)state;
@@ -1028,6 +1061,8 @@ int main(void)
         TEST(a_client_has_a_limited_size_of_open_requests),
         TEST(an_exec_whose_watches_are_lost_selects_no_other_database),
         TEST(a_request_that_is_too_large_gets_an_error),
+        TEST(an_origin_gains_a_shard_while_a_request_is_open),
+        cmocka_unit_test(an_origin_may_enter_a_shard_before_the_other_node_has_it),
         cmocka_unit_test(a_reply_that_is_too_large_becomes_an_error),
         cmocka_unit_test(a_request_may_end_after_its_client_was_dropped),
         cmocka_unit_test(large_messages_delay_only_their_own_client),
