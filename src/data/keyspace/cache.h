@@ -251,8 +251,7 @@ static inline uint64_t cache_order_of_key(const struct object_cache *cache, stru
     return cache_key_order(cache, slot_of_key(cache->slot_rules, key), key);
 }
 
-/* Returns the slot of a key. Not for KEYSPACE_TOKENS, whose keys have the first slot of their
- * shard. */
+/* Returns the slot of a key. Not for KEYSPACE_TOKENS, whose keys have TOKEN_SLOT. */
 static inline uint16_t keyspace_slot_of_key(const struct object_cache *cache,
                                             const struct keyspace *keyspace, struct bytes key)
 {

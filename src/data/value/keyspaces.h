@@ -15,6 +15,9 @@ enum {
     KEYSPACE_MAX,                   /* All numbers are lower. */
 };
 
+/* All tokens have this slot, in each shard. So both halves of a split shard find them. */
+enum { TOKEN_SLOT = 0 };
+
 enum { SERVICE_COUNT = KEYSPACE_MAX - KEYSPACE_TOKENS - 1 };
 
 /* The position of a service's keyspace in tables of services. A constant expression. */

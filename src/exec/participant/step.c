@@ -850,7 +850,7 @@ static uint64_t find_change_index(const struct object_cache *cache, struct txn_l
             lock.keyspace != (keyspace_is_internal(keyspace) ? database->number : 0))
             continue;
         uint16_t slot = database->number == KEYSPACE_TOKENS
-                            ? cache->first_slot
+                            ? TOKEN_SLOT
                             : keyspace_slot_of_key(cache, keyspace, lock.key);
         const struct object *object =
             table_find(&keyspace->table, cache_key_order(cache, slot, lock.key), lock.key);

@@ -88,7 +88,7 @@ static void digest_request(const struct exec *exec, const struct request *reques
  * names other keys by mistake. */
 static uint64_t order_of_token(const struct exec_shard *es, struct bytes token)
 {
-    return cache_key_order(es->cache, es->cache->first_slot, token);
+    return cache_key_order(es->cache, TOKEN_SLOT, token);
 }
 
 /* Writes the stored reply, or an error if the token belongs to another command, or to a script that

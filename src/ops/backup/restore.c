@@ -66,28 +66,54 @@ static bool add_ended_import(struct bulk_loader *loader)
     return is_added;
 }
 
-static bool add_key(const struct backup_restore *restore, int database,
-                    const struct dataset_key *key)
+/* Returns false if the source has no valid row `M slots`. */
+static bool read_slot_table(struct row_source *source, struct slot_table *out)
+{
+    struct row_cursor *cursor = row_cursor_new(source);
+    struct bytes key, value;
+    row_cursor_seek(cursor, SPLIT_SLOTS_KEY, BYTES_LITERAL("N"));
+    bool is_found = row_cursor_next(cursor, &key, &value) == ROW_STEP_ROW &&
+                    bytes_equal(key, SPLIT_SLOTS_KEY) && slot_table_decode(value, out);
+    row_cursor_free(cursor);
+    return is_found;
+}
+
+/* Finds for each old shard the slots to which the requests of its tokens may belong. The shards of
+ * the last split have the whole table. With other slot rules, a request may belong to any shard. */
+static void find_slots_of_tokens(const struct backup_restore *restore, struct slot_table *out)
+{
+    uint32_t count = restore->shard_count;
+    bool was_split = false;
+    for (uint32_t shard = count; shard-- > 0 && !restore->changes_slots;) {
+        if (!read_slot_table(restore->sources[shard], out))
+            continue;
+        if (out->shard_count == count)
+            return;
+        was_split = true;
+    }
+    for (uint32_t shard = 0; shard < count; shard++)
+        out->ranges[shard] = restore->changes_slots || was_split
+                                 ? (struct slot_range){0, SLOT_COUNT - 1}
+                                 : slot_map_initial_range(count, shard);
+}
+
+static bool add_key(const struct backup_restore *restore, struct slot_range token_slots,
+                    int database, const struct dataset_key *key)
 {
     struct bulk_loader *loader = restore->loader;
-    /* With other slots, the request of a token may belong to any shard. */
-    if (database == KEYSPACE_TOKENS && restore->changes_slots)
-        return bulk_loader_add_token(loader, (struct slot_range){0, SLOT_COUNT - 1}, key->name,
-                                     key->row_value);
     if (database == KEYSPACE_TOKENS)
-        return bulk_loader_add_token(loader,
-                                     slot_map_initial_range(restore->shard_count, key->shard),
-                                     key->name, key->row_value);
+        return bulk_loader_add_token(loader, token_slots, key->name, key->row_value);
     if (keyspace_is_of_service(database))
         return bulk_loader_add_service_key(loader, database, key->name, key->row_value);
     return bulk_loader_add_key(loader, database, key->name, key->row_value);
 }
 
-static bool copy_key(const struct backup_restore *restore, struct dataset *walk, int database,
-                     const struct dataset_key *key, uint64_t *size)
+static bool copy_key(const struct backup_restore *restore, struct dataset *walk,
+                     struct slot_range token_slots, int database, const struct dataset_key *key,
+                     uint64_t *size)
 {
     struct bulk_loader *loader = restore->loader;
-    if (!add_key(restore, database, key))
+    if (!add_key(restore, token_slots, database, key))
         return false;
     struct bytes element, value;
     enum row_step step;
@@ -104,13 +130,15 @@ static bool copy_key(const struct backup_restore *restore, struct dataset *walk,
 static bool copy_keys(const struct backup_restore *restore, struct dataset *walk)
 {
     uint64_t size = 0;
+    struct slot_table token_slots;
+    find_slots_of_tokens(restore, &token_slots);
     for (int database = 0; database < KEYSPACE_MAX;
          database = dataset_next_database(walk, database + 1)) {
         struct dataset_key key;
         enum row_step step;
         dataset_begin_database(walk, database);
         while ((step = dataset_next_key(walk, &key)) == ROW_STEP_ROW) {
-            if (!copy_key(restore, walk, database, &key, &size))
+            if (!copy_key(restore, walk, token_slots.ranges[key.shard], database, &key, &size))
                 return false;
             if (restore->report_progress != NULL)
                 restore->report_progress(restore->context, size);

@@ -154,9 +154,8 @@ bool bulk_loader_put_token(struct bulk_loader *loader, uint32_t shard, struct by
                            struct bytes value)
 {
     struct head head;
-    uint16_t slot = slot_map_range(&loader->slot_map, shard).first;
     return decode_head(loader, token, value, &head) &&
-           begin_in_shard(loader, token, shard, slot, head.object_id != 0) &&
+           begin_in_shard(loader, token, shard, TOKEN_SLOT, head.object_id != 0) &&
            put_key_rows(loader, KEYSPACE_TOKENS_ID, token, replace_object_id(loader, value, &head),
                         head.expire_ms);
 }

@@ -172,6 +172,22 @@ static void a_running_transaction_begins_again_in_the_new_shard_of_its_first_key
     assert_int_equal(count_keys_of_shard(f, 1), 0);
 }
 
+static void a_token_has_the_same_row_key_in_each_shard(void **state)
+{
+    struct fixture *f = *state;
+    struct bytes token = BYTES_LITERAL("t");
+    split_and_serve(f, 8192);
+    f->c.token = &token;
+    call(f, "INCR {a}");
+    call(f, "INCR {b}");
+    uint64_t order = cache_key_order(f->box.exec->shards[0].cache, 0, token);
+    for (uint32_t id = 0; id < 2; id++) {
+        const struct keyspace *tokens =
+            cache_keyspace(f->box.exec->shards[id].cache, KEYSPACE_TOKENS);
+        assert_non_null(table_find(&tokens->table, order, token));
+    }
+}
+
 static void a_lent_shard_is_taken_back_and_its_command_ends(void **state)
 {
     struct fixture *f = *state;
@@ -298,6 +314,7 @@ int main(void)
         TEST(a_blocked_request_keeps_its_timeout),
         TEST(only_the_watches_of_the_split_shard_fail),
         TEST(a_running_transaction_begins_again_in_the_new_shard_of_its_first_key),
+        TEST(a_token_has_the_same_row_key_in_each_shard),
         TEST(a_lent_shard_is_taken_back_and_its_command_ends),
         TEST(scan_visits_each_slot_once_if_the_ids_are_out_of_order),
         TEST(a_scan_that_was_suspended_at_the_split_includes_the_new_shard),

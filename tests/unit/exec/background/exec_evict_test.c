@@ -443,9 +443,8 @@ static void a_repeated_request_uses_its_token(void **state)
         assert_string_equal(call(f, &f->a, "INCR n"), ":1\r\n");
     }
     struct object_cache *cache = f->box.exec->shards[0].cache;
-    const struct object *object =
-        table_find(&cache_keyspace(cache, KEYSPACE_TOKENS)->table,
-                   cache_key_order(cache, cache->first_slot, token), token);
+    const struct object *object = table_find(&cache_keyspace(cache, KEYSPACE_TOKENS)->table,
+                                             cache_key_order(cache, TOKEN_SLOT, token), token);
     assert_non_null(object);
     assert_int_equal(use_idle(&cache->policy, cache->clock, cache_access(cache, object)), 0);
     fixture_free(f);

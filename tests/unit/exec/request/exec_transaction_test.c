@@ -131,7 +131,7 @@ static void a_token_is_stored_although_it_has_left_memory(void **state)
         struct keyspace *tokens = cache_keyspace(cache, KEYSPACE_TOKENS);
         if (i == 0) {
             assert_false(f->a.is_done);
-            cache_drop_key(cache, tokens, cache_key_order(cache, cache->first_slot, token), token);
+            cache_drop_key(cache, tokens, cache_key_order(cache, TOKEN_SLOT, token), token);
             tokens->is_complete = false;
             key_filter_reset(&tokens->filter);
         }
