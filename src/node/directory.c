@@ -116,8 +116,8 @@ static bool identity_matches_config(const struct directory *directory, struct bu
     if (directory->identity.cluster_id == 0)
         return true;
     if (directory->identity.shards == (uint64_t)config->shards)
-        return slot_setting_accepts(&directory->slot_setting, directory->identity.shards,
-                                    &directory->identity.slot_rules, error);
+        return slot_setting_accepts(&directory->slot_setting, &directory->identity.slot_rules,
+                                    error);
     buf_printf(error,
                "%s has %llu shards, but the configuration says shards %lld: the number cannot "
                "change after "
@@ -185,7 +185,7 @@ static bool draw_identity(struct directory *directory, struct prng *prng, uint64
         .seed = random_id(prng) ^ hash_secret,
         .node_id = number,
         .shards = (uint64_t)config->shards,
-        .slot_rules = slot_setting_choose(&directory->slot_setting, (uint64_t)config->shards),
+        .slot_rules = directory->slot_setting.rules,
     };
     if (is_alone) {
         directory->identity.members.count = 1;

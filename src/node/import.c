@@ -32,17 +32,13 @@ static size_t choose_sorter_memory(const struct limits *limits)
 
 static bool load_files(struct node *node, const struct redis_files *files, struct buf *error)
 {
-    const struct slot_setting *setting = &node->directory.slot_setting;
-    const struct slot_rules rules = slot_setting_choose(setting, (uint64_t)node->config->shards);
-    if (!slot_setting_accepts(setting, (uint64_t)node->config->shards, &rules, error))
-        return false;
     struct rdb_load_result result;
     struct rdb_load_options options = {
         .files = files,
         .loader = {.disk = node->directory.data_disk,
                    .dir = node->config->dir,
                    .shards = (uint32_t)node->config->shards,
-                   .slot_rules = rules,
+                   .slot_rules = node->directory.slot_setting.rules,
                    .seed = node->options.seed,
                    .hash_secret = node->options.hash_secret,
                    .memory_max = choose_sorter_memory(&node->limits),

@@ -80,6 +80,19 @@ def test_a_new_cluster_gets_the_default_groups_and_keeps_them():
         check_places(server.start(), HASHED)
 
 
+def test_one_shard_has_groups_and_spreads_its_queues_too():
+    with Server(shards=1) as server, server.client() as client:
+        start = client("CHANGES", "NOW")[0]
+        ask(client, "SET bull:mail:wait v", "OK")
+        group = slot("bull:mail")
+        wait_for(lambda: client("CHANGES", start, "SLOTS", group, group)[1], PATIENCE)
+        server.kill()
+        with open(os.path.join(server.data, "quoin.id")) as file:
+            assert f"slots 1 {DEFAULT}\n" in file.read()
+        assert "the cluster has key-group" in refusal(server, key_group="none")
+        assert "cluster clients do not know" in refusal(server, cluster_enabled="yes")
+
+
 def test_invalid_groups_are_refused():
     with Server(shards=SHARDS, start=False) as server:
         for groups, reason in (("bull:", "pairs of a prefix"), ("a 17", "from 0 to 16"),

@@ -31,11 +31,19 @@ static struct bytes find_first_words(struct bytes key, unsigned count)
     return key;
 }
 
+/* Almost each cluster has groups, and most keys belong to none. Without this check, each of them
+ * would be compared with all prefixes. */
+static bool may_have_group(const struct slot_rules *rules, struct bytes key)
+{
+    if (key.size < 2)
+        return key.size == 1;
+    uint8_t bit = slot_rules_filter_bit(key);
+    return (rules->filter[bit / 8] >> bit % 8 & 1) != 0;
+}
+
 /* Returns the part of a key that the first matching group selects, or else the whole key. */
 static struct bytes find_group_name(const struct slot_rules *rules, struct bytes key)
 {
-    if (key.size == 0)
-        return key;
     const uint8_t first = key.data[0];
     const struct key_group *end = rules->groups + rules->group_count;
     for (const struct key_group *group = rules->groups; group < end; group++) {
@@ -50,7 +58,7 @@ static struct bytes find_group_name(const struct slot_rules *rules, struct bytes
 uint16_t slot_of_key(const struct slot_rules *rules, struct bytes key)
 {
     struct bytes hashed = find_hash_tag(key);
-    if (rules != NULL && hashed.size == key.size)
+    if (rules != NULL && hashed.size == key.size && may_have_group(rules, key))
         hashed = find_group_name(rules, key);
     return crc16(hashed) % SLOT_COUNT;
 }

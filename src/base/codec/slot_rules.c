@@ -39,6 +39,16 @@ static int compare_groups(const struct key_group *a, const struct key_group *b)
                                             : memcmp(a->prefix, b->prefix, a->prefix_size);
 }
 
+static void add_to_filter(struct slot_rules *rules, struct bytes prefix)
+{
+    if (prefix.size < 2) { /* Any second byte may follow. */
+        memset(rules->filter, 0xff, sizeof(rules->filter));
+        return;
+    }
+    uint8_t bit = slot_rules_filter_bit(prefix);
+    rules->filter[bit / 8] |= (uint8_t)(1 << bit % 8);
+}
+
 static const char *insert_group(struct slot_rules *rules, const struct key_group *group)
 {
     size_t at = 0, count = rules->group_count;
@@ -51,6 +61,7 @@ static const char *insert_group(struct slot_rules *rules, const struct key_group
     memmove(&rules->groups[at + 1], &rules->groups[at], (count - at) * sizeof(*group));
     rules->groups[at] = *group;
     rules->group_count++;
+    add_to_filter(rules, bytes_of(group->prefix, group->prefix_size));
     return NULL;
 }
 

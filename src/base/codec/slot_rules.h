@@ -22,8 +22,15 @@ struct key_group {
 struct slot_rules {
     bool spreads_services; /* Otherwise all keys of services, such as queues, have the slot 0. */
     uint8_t group_count;
+    uint8_t filter[256 / 8]; /* has the slot_rules_filter_bit of each key that has a group */
     struct key_group groups[KEY_GROUPS_MAX]; /* the longest prefix first, then alphabetically */
 };
+
+/* Returns a hash of the first two bytes. REQUIRES: key.size >= 2. */
+static inline uint8_t slot_rules_filter_bit(struct bytes key)
+{
+    return (uint8_t)(key.data[0] * 9 + key.data[1]);
+}
 
 static inline bool slot_rules_exist(const struct slot_rules *rules)
 {

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/codec/rows.h"
+#include "base/codec/slot_rules.h"
 #include "base/util/endian.h"
 #include "base/util/mem.h"
 #include "commands/core/call.h"
@@ -12,7 +13,6 @@
 #include "fsm/store/meta.h"
 #include "ops/archive/archive.h"
 #include "ops/backup/export.h"
-#include "raft/membership/slot_setting.h"
 #include "server/access/denials.h"
 #include "server/request/finish.h"
 #include "server/session/session.h"
@@ -74,20 +74,10 @@ static void reply_members(struct reply *reply, const struct cluster_state *clust
     buf_free(&address);
 }
 
-/* Replies the slot rules for a restore into several shards. One shard has no rules, so this node
- * names those with which it would create such a cluster. */
 static void reply_slot_rules(struct reply *reply, const struct cluster_state *cluster)
 {
-    const struct config *config = cluster->config;
-    struct slot_rules rules = cluster->identity->slot_rules;
-    struct slot_setting setting;
     struct buf text = {0};
-    if (cluster->replicas->shard_count == 1 &&
-        slot_setting_parse((const char *const *)config->key_groups.items, config->key_groups.count,
-                           config->cluster_enabled, &setting, &text))
-        rules = slot_setting_choose(&setting, 2);
-    buf_clear(&text);
-    slot_rules_append(&text, &rules);
+    slot_rules_append(&text, &cluster->identity->slot_rules);
     reply_bulk(reply, buf_bytes(&text));
     buf_free(&text);
 }

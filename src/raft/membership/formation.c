@@ -177,8 +177,7 @@ static void check_invitation(const struct formation_wait *wait, const struct for
                    wait->options.shards, formation->shards);
     else if (formation->founds && members_find(&formation->members, identity->node_id) == NULL)
         buf_append_string(refusal, "this node is not among the founders of the cluster");
-    else if (!slot_setting_accepts(&wait->options.slot_setting, formation->shards,
-                                   &formation->slot_rules, refusal))
+    else if (!slot_setting_accepts(&wait->options.slot_setting, &formation->slot_rules, refusal))
         ASSERT(refusal->size > 0);
 }
 
@@ -377,7 +376,7 @@ bool formation_found_cluster(struct formation_wait *wait, struct buf *error)
         .cluster_id = prng_next(&prng) | 1,
         .seed = prng_next(&prng) ^ options->hash_secret,
         .shards = options->shards,
-        .slot_rules = slot_setting_choose(&options->slot_setting, options->shards),
+        .slot_rules = options->slot_setting.rules,
         .founds = true,
         .members = wait->listed,
     };
@@ -385,8 +384,7 @@ bool formation_found_cluster(struct formation_wait *wait, struct buf *error)
         formation.members.at[i].store_id = find_listed_store(wait, wait->listed.at[i].node);
         ASSERT(formation.members.at[i].store_id != 0); /* The caller has checked it (L4). */
     }
-    if (!slot_setting_accepts(&options->slot_setting, options->shards, &formation.slot_rules,
-                              error) ||
+    if (!slot_setting_accepts(&options->slot_setting, &formation.slot_rules, error) ||
         !adopt_cluster(wait, &formation, error))
         return false;
     log_write(options->log, LOG_LEVEL_NOTICE,

@@ -28,19 +28,14 @@ bool slot_setting_parse(const char *const *words, size_t count, bool is_cluster_
     return reason == NULL;
 }
 
-struct slot_rules slot_setting_choose(const struct slot_setting *setting, uint64_t shards)
-{
-    return shards > 1 ? setting->rules : (struct slot_rules){0};
-}
-
 static void append_directive(struct buf *out, const struct slot_rules *rules)
 {
     buf_append_string(out, rules->group_count == 0 ? "key-group none" : "key-group ");
     slot_rules_append_groups(out, rules);
 }
 
-bool slot_setting_accepts(const struct slot_setting *setting, uint64_t shards,
-                          const struct slot_rules *rules, struct buf *error)
+bool slot_setting_accepts(const struct slot_setting *setting, const struct slot_rules *rules,
+                          struct buf *error)
 {
     if (setting->is_cluster_enabled && rules->group_count > 0) {
         buf_append_string(error,
@@ -50,8 +45,7 @@ bool slot_setting_accepts(const struct slot_setting *setting, uint64_t shards,
                                  "quoin-admin restore --key-group none");
         return false;
     }
-    if (shards == 1 || !setting->names_groups ||
-        slot_rules_have_same_groups(&setting->rules, rules))
+    if (!setting->names_groups || slot_rules_have_same_groups(&setting->rules, rules))
         return true;
     buf_append_string(error, "this node is configured with ");
     append_directive(error, &setting->rules);

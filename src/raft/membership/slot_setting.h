@@ -6,7 +6,7 @@
 #include "base/codec/slot_rules.h"
 
 struct slot_setting {
-    struct slot_rules rules; /* for a new cluster with several shards */
+    struct slot_rules rules; /* for a new cluster; also with one shard, which may be split */
     bool names_groups;       /* The operator has chosen the groups, or none. */
     bool is_cluster_enabled; /* Clients compute slots themselves, so there must be no groups. */
 };
@@ -16,10 +16,7 @@ struct slot_setting {
 MUST_USE bool slot_setting_parse(const char *const *words, size_t count, bool is_cluster_enabled,
                                  struct slot_setting *out, struct buf *error);
 
-/* Returns the rules of a new cluster. */
-struct slot_rules slot_setting_choose(const struct slot_setting *setting, uint64_t shards);
-
 /* Returns whether a node with this setting may belong to a cluster with these rules. If not,
  * appends the reason to `error`. */
-MUST_USE bool slot_setting_accepts(const struct slot_setting *setting, uint64_t shards,
+MUST_USE bool slot_setting_accepts(const struct slot_setting *setting,
                                    const struct slot_rules *rules, struct buf *error);

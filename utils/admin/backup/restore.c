@@ -85,7 +85,7 @@ static enum tool_exit choose_slot_rules(struct restoration *work)
         return TOOL_UNABLE;
     if (work->shard_count == 0)
         work->shard_count = work->chain->shard_count;
-    work->slot_rules = slot_setting_choose(&setting, work->shard_count);
+    work->slot_rules = setting.rules;
     return TOOL_OK;
 }
 

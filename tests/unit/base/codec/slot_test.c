@@ -90,9 +90,24 @@ static void rules_have_one_text_and_limits(void **state)
     buf_free(&text);
 }
 
+static void a_group_is_found_however_short_its_prefix_is(void **state)
+{
+    (void)state;
+    struct slot_rules rules = {0};
+    assert_null(slot_rules_add_groups(&rules, BYTES_LITERAL("ab 0")));
+    assert_int_equal(slot_of_key(&rules, BYTES_LITERAL("abc")),
+                     slot_of_key(NULL, BYTES_LITERAL("ab")));
+    assert_int_equal(slot_of_key(&rules, BYTES_LITERAL("xy")),
+                     slot_of_key(NULL, BYTES_LITERAL("xy")));
+    assert_null(slot_rules_add_groups(&rules, BYTES_LITERAL("x 0")));
+    assert_int_equal(slot_of_key(&rules, BYTES_LITERAL("xy")),
+                     slot_of_key(NULL, BYTES_LITERAL("x")));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_group_is_found_however_short_its_prefix_is),
         cmocka_unit_test(slots_are_those_of_redis_cluster),
         cmocka_unit_test(only_the_first_tag_that_is_not_empty_counts),
         cmocka_unit_test(every_slot_has_a_tag),
