@@ -419,7 +419,9 @@ def test_a_result_from_a_receipt_has_its_report():
                 wait_for(lambda: other("EXISTS", "k") == 1)
             cluster.links.reset(origin, FORWARD)
             cluster.links.heal()
-            same([client.read(), *exchange(client)], [None, [b"invalidate", [b"k"]]])
+            # A receipt does not say which entries the reply shows, so the whole cache is dropped.
+            same([client.read(), *exchange(client)],
+                 [None, [b"invalidate", [b"k"]], [b"invalidate", None]])
             commands, _, _, stats = counters(client)
             same([commands[f"cmdstat_{name}"][:8] for name in ("get", "set")], ["calls=1,"] * 2)
             same(stats["keyspace_misses"], "1")

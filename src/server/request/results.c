@@ -52,12 +52,11 @@ static bool may_be_overtaken_by_broadcasts(const struct session *session)
            (session->request->command->flags & flags) == flags;
 }
 
-/* Returns whether the reply to the current request may show one part of a transaction over several
- * shards, while the client caches another part (L15). The request need not be a tracked read. */
+/* Returns whether the reply to the current request may show one part of a transaction, while
+ * the client caches another part (L15). The request need not be a tracked read. */
 static bool needs_positions(const struct session *session)
 {
-    return session->tracking != NULL && exec_has_transactions(session->sessions->exec) &&
-           (session->request->command->runs & RUN_LOCAL) == 0;
+    return session->tracking != NULL && (session->request->command->runs & RUN_LOCAL) == 0;
 }
 
 /* The writes of all clients wait for their invalidations, because an application may write with one
