@@ -23,6 +23,7 @@
 #include "exec/replica/freshness.h"
 #include "exec/request/dispatch.h"
 #include "exec/request/over_shards.h"
+#include "exec/split/splitter.h"
 #include "exec/state/events.h"
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
@@ -197,6 +198,7 @@ static void create_components(struct exec *exec, const struct exec_options *opti
     exec->txn_wire = txn_wire_new(&exec->causal_us);
     exec->remote_waiters = remote_waiters_new();
     exec->chains = chains_new(exec);
+    exec->splitter = splitter_new(exec);
     exec->coordinators = coordinators_new(exec, exec->txn_wire);
     struct participants_coordinators coordinators =
         coordinators_for_participants(exec->coordinators);
@@ -307,6 +309,7 @@ void exec_free(struct exec *exec)
     txn_wire_free(exec->txn_wire);
     remote_waiters_free(exec);
     chains_free(exec->chains);
+    splitter_free(exec->splitter);
     freshness_free(exec->freshness);
     loader_free(exec);
     change_writer_fini(&exec->logged_messages.waiting);

@@ -1,6 +1,7 @@
 /* The phases of a turn in their order, and the functions that report whether the loop may sleep. */
 #include "exec/turn.h"
 
+#include "base/codec/split_rows.h"
 #include "base/util/mutants.h"
 #include "data/keyspace/watch.h"
 #include "exec/background/background.h"
@@ -19,6 +20,7 @@
 #include "exec/request/admit.h"
 #include "exec/request/dispatch.h"
 #include "exec/request/replica.h"
+#include "exec/split/splitter.h"
 #include "exec/state/block.h"
 #include "exec/state/events.h"
 #include "exec/state/gate.h"
@@ -106,6 +108,7 @@ void exec_start_background_work(struct exec *exec)
     propose_change_stream(exec);
     logged_messages_propose(exec);
     catalog_owner_send_status(exec->catalog_owner);
+    splitter_continue(exec->splitter);
     background_continue(exec);
     warm_continue(exec->warm);
     worker_start_short_jobs(exec->readers);
@@ -174,6 +177,16 @@ static void apply_own_entry(struct exec_shard *es, const struct entry *entry, st
     cache_drop_applied_strings(es->cache, false);
 }
 
+/* No request runs, because the entry is the last one of its term (raft/group/split.h). */
+static void forget_keys_after_split(struct exec_shard *es)
+{
+    es->exec->has_applied_split = true;
+    loader_abandon(es, NULL);
+    if (!NODE_MUTANT(splits_keep_foreign_objects))
+        cache_forget_keys(es->cache);
+    background_note_dropped_objects(es);
+}
+
 /* Applies a committed entry. If this node executed the entry, its changes are already in memory.
  * The changes of another leader replace the objects in memory. */
 static void apply_entry(struct exec_shard *es, const struct entry *entry)
@@ -195,8 +208,8 @@ static void apply_entry(struct exec_shard *es, const struct entry *entry)
         apply_own_entry(es, entry, rows);
     else
         apply_entry_of_other_leader(es, entry, rows);
-    if (es->exec->shard_count == 1 && rows_are_split(rows))
-        es->exec->has_applied_split = true;
+    if (has_rows && !is_own && rows_are_split(rows))
+        forget_keys_after_split(es);
     bool has_transactions = (es->exec->shard_count > 1 || es->exec->has_applied_split) &&
                             participants_apply_rows(es->exec->participants, es, rows);
     if (es->exec->origin != NULL)
@@ -227,6 +240,7 @@ static void apply_entries(struct exec_shard *es)
         shard_apply(es->shard, entry, now_ms);
         has_foreign |= !shard_has_executed(es->shard, entry);
         apply_entry(es, entry);
+        splitter_note_applied(es->exec->splitter, es);
         is_done = large_entry_remove_deleted_keys(es);
     }
     if (!is_done || cache_has_applied_changes(es->cache))

@@ -118,6 +118,7 @@ void node_close_components(struct node *node)
     startup_free(node->startup);
     if (stopping_has_settled(node->stopping))
         wal_shorten(node->wal);
+    wal_recovery_free(node->early_children);
     wal_free(node->wal);
     stable_array_free(node->published);
     stopping_free(node->stopping);

@@ -553,9 +553,11 @@ void node_update_cluster(struct node *node)
     step_down_if_ids_run_out(node);
     server_set_partial_transactions(node->server, exec_has_partial_transactions(node->exec) &&
                                                       !node->config->accept_partial_transactions);
-    /* Without links there is no other member that could receive rows or take over a shard. */
-    if (node->peers == NULL)
+    /* Without links there is no other member, but the child of a split still needs its clone. */
+    if (node->peers == NULL) {
+        snapshots_step(node->snapshots, node->now.boot_us, &node->limits.snapshots);
         return;
+    }
     refuse_clients_beside_rival(node);
     node_audit_members(node);
     membership_update_links(node->membership);

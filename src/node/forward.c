@@ -6,6 +6,7 @@
 #include "exec/state/effects.h"
 #include "exec/state/loan.h"
 #include "node/internal.h"
+#include "raft/group/split.h"
 #include "router/forward/forward_server.h"
 #include "router/forward/links.h"
 #include "router/forward/origin.h"
@@ -93,6 +94,7 @@ void node_update_forwarding(struct node *node)
     ACTIVE_SET_FOR_EACH(&node->replicas, id) {
         struct shard *shard = node_shard(node, id);
         uint64_t term = shard_may_execute(shard) ? shard_lead_term(shard) : 0;
+        forward_server_set_slots_version(node->forward_server, id, shard_slots_version(shard));
         forward_server_set_leadership(node->forward_server, id, term);
         origin_set_leader(node->origin, id, shard_leader(shard), shard_term(shard));
         struct bytes sample = forward_server_get_reads(node->forward_server, id);

@@ -82,7 +82,9 @@ struct node {
     struct workers workers;
 
     struct wal *wal;
-    struct replicas replicas; /* has the number of shards */
+    struct wal_recovery *early_children; /* the log of children that no table names yet; or NULL */
+    const char *failure;                 /* a static text; NULL: the node can continue */
+    struct replicas replicas;            /* has the number of shards */
     struct slot_map slot_map;
     struct exec *exec;
     struct command_table *table;
@@ -159,13 +161,17 @@ MUST_USE bool node_join_cluster(struct node *node, struct buf *error);
 /* open.c */
 /* Passes the current configuration to all components. */
 void node_apply_config(struct node *node);
+/* Opens the child of a split without rows. Logs an error, and returns NULL, if that fails. */
+struct shard *node_open_child(struct node *node, uint32_t id);
 
 /* shards.c */
-/* Adds an empty replica, which has the next free id, to the running node. The node then owns it.
- * Its rows arrive later, like a snapshot. To be called after slot_map_set_table, for each new id in
- * ascending order, with no request running in between. This is legal in the middle of a turn, but
- * not inside a function of exec. Blocks until all lent shards are returned. */
-void node_add_shard(struct node *node, struct shard *shard);
+/* Adds the children of new splits as empty replicas. To be called after entries were applied or a
+ * snapshot was installed, before the next request runs. Blocks until all lent shards are returned,
+ * if there is such a split. */
+void node_follow_splits(struct node *node);
+/* For the start: takes the newest table of slots from the shards, and opens or closes children
+ * until the replicas match it. */
+MUST_USE bool node_restore_slot_table(struct node *node, struct buf *error);
 /* Divides the limits among the present shards. Of the components, only the shards get them. */
 void node_divide_limits(struct node *node);
 /* Gives a shard the worker that prepares its large entries. */

@@ -9,6 +9,7 @@
 #include "commands/registry/register.h"
 #include "data/keyspace/head_row.h"
 #include "exec/commands/register.h"
+#include "base/util/steps.h"
 #include "exec/exec.h"
 #include "exec/exec_metrics.h"
 #include "exec/leadership.h"
@@ -115,16 +116,14 @@ static bool is_replica(void *context)
 
 /* ---- recovery ---- */
 
-/* The log must have one group for each shard, and no other group: the votes of a missing group are
- * lost, and nothing would compact the entries of a group without a shard. */
+/* The log must have a group for each shard of the first start, and for each child up to its newest
+ * one, because the votes of a missing group are lost. */
 static bool check_wal_groups(const struct node *node, struct buf *error)
 {
-    for (uint32_t id = 0; id < WAL_GROUPS_MAX; id++) {
-        bool has_group = wal_has_group(node->wal, id);
-        if (has_group == (id < node->shard_count))
+    for (uint32_t id = 0; id < node->config->shards || id < wal_group_count(node->wal); id++) {
+        if (wal_has_group(node->wal, id))
             continue;
-        buf_printf(error, "%s: the log %s shard %u, but quoin.id has %u shards",
-                   node->directory.wal_dir, has_group ? "has" : "lacks", id, node->shard_count);
+        buf_printf(error, "%s: the log lacks shard %u", node->directory.wal_dir, id);
         return false;
     }
     return true;
@@ -175,7 +174,7 @@ static bool may_have_other_members(const struct node *node, const struct wal_rec
                                    uint32_t id)
 {
     struct members marked;
-    const struct buf *bytes = &recovery->groups[id].members;
+    const struct buf *bytes = &wal_recovery_group(recovery, id)->members;
     return node->directory.identity.members.count != 1 ||
            (bytes->size > 0 && members_decode(buf_bytes(bytes), &marked) && marked.count > 1);
 }
@@ -198,7 +197,7 @@ static struct shard_options make_shard_options(struct node *node, struct wal_rec
         .store_id = node->directory.identity.store_id,
         .seed = node->options.seed + id,
         .wal = node->wal,
-        .recovered = &recovery->groups[id],
+        .recovered = wal_recovery_group(recovery, id),
         .wal_is_fresh = recovery->fresh,
         .has_others = may_have_other_members(node, recovery, id),
         .tail_max = node->limits.log_tail / node->replicas.shard_count,
@@ -221,10 +220,43 @@ static struct shard_options make_shard_options(struct node *node, struct wal_rec
                                                   OPEN_FILES_MIN, NODE_OPEN_FILES_SUM),
                 /* The first generation is created together with the log. If it is missing later,
                    rows were lost (L4). */
-                .create = recovery->groups[id].hard.term == 0,
+                .create = wal_recovery_group(recovery, id)->hard.term == 0,
                 .members = members,
             },
     };
+}
+
+/* The child of a split gets its first rows and members from a clone or a snapshot. Until then it
+ * is like a member that has lost its rows, even on a single node. */
+static void begin_as_child(struct shard_options *options, struct buf *no_members)
+{
+    buf_clear(no_members);
+    members_append(no_members, &(struct members){0});
+    options->wal_is_fresh = options->store.create = false;
+    options->has_others |= options->recovered->base.index == 0;
+    options->store.members = buf_bytes(no_members);
+}
+
+struct shard *node_open_child(struct node *node, uint32_t id)
+{
+    struct buf dir = {0}, members = {0}, error = {0};
+    struct wal_recovery none = {0};
+    bool is_new = !wal_has_group(node->wal, id);
+    if (is_new)
+        DURABLE_STEP_VOID(group_put, wal_add_group(node->wal, id));
+    struct shard_options options = make_shard_options(node, is_new ? &none : node->early_children,
+                                                      id, bytes_of(NULL, 0), &dir);
+    begin_as_child(&options, &members);
+    options.is_new = is_new;
+    struct shard *shard;
+    if (!shard_open(&shard, &options, &error))
+        log_write_limited(node->log, node->now.boot_us, LOG_LEVEL_WARNING,
+                          "Shard %u: cannot be opened: %.*s", id, (int)error.size,
+                          (const char *)error.data);
+    buf_free(&dir);
+    buf_free(&members);
+    buf_free(&error);
+    return shard;
 }
 
 /* A volatile shard begins with the rows of the journal. Without a term, it has promised nothing. */
@@ -278,14 +310,16 @@ static int count_opening_threads(const struct node *node)
 
 static bool open_each_shard(struct node *node, struct wal_recovery *recovery, struct buf *error)
 {
-    uint32_t count = node->replicas.shard_count;
+    uint32_t count = node->replicas.shard_count = wal_group_count(node->wal);
     struct shard_options *options = mem_alloc(count * sizeof(*options));
-    struct buf *dirs = mem_zero(count * sizeof(*dirs)), members = {0};
+    struct buf *dirs = mem_zero(count * sizeof(*dirs)), members = {0}, no_members = {0};
     members_append(&members, &node->directory.identity.members);
     for (uint32_t id = 0; id < count; id++) {
         options[id] = make_shard_options(node, recovery, id, buf_bytes(&members), &dirs[id]);
         if (node->directory.journal != NULL)
             begin_with_journal(&node->directory, &options[id]);
+        if (id >= node->config->shards)
+            begin_as_child(&options[id], &no_members);
     }
     struct shard_openings *openings =
         shard_openings_begin(options, count, count_opening_threads(node), node->options.measure_us);
@@ -296,6 +330,7 @@ static bool open_each_shard(struct node *node, struct wal_recovery *recovery, st
     for (uint32_t id = 0; id < count; id++)
         buf_free(&dirs[id]);
     buf_free(&members);
+    buf_free(&no_members);
     mem_free(dirs);
     mem_free(options);
     return is_open;
@@ -313,7 +348,7 @@ static bool open_shards(struct node *node, struct wal_recovery *recovery, uint64
         .node_id = node_id(node),
         .start_us = start_us,
     });
-    if (!open_each_shard(node, recovery, error))
+    if (!open_each_shard(node, recovery, error) || !node_restore_slot_table(node, error))
         return false;
     if (node->options.measure_us != NULL)
         shard_open_tables(&node->replicas, OPEN_TABLES_US, node->options.measure_us);
@@ -324,12 +359,16 @@ static bool open_shards(struct node *node, struct wal_recovery *recovery, uint64
 }
 
 /* Opens the log and the shards. The recovered log is freed afterwards: each shard has taken what it
- * needs, and the content can be as large as the log. */
+ * needs, and the content can be as large as the log. Only children that open later still need it.
+ */
 static bool recover(struct node *node, uint64_t start_us, struct buf *error)
 {
     struct wal_recovery *recovery = NULL;
     bool is_open = open_wal(node, &recovery, error) && open_shards(node, recovery, start_us, error);
-    wal_recovery_free(recovery);
+    if (is_open && wal_group_count(node->wal) > node->replicas.shard_count)
+        node->early_children = recovery;
+    else
+        wal_recovery_free(recovery);
     return is_open;
 }
 
@@ -451,9 +490,10 @@ static void open_upgrade(struct node *node)
 static void handle_installed_snapshot(void *context, uint32_t shard, uint64_t index,
                                       struct bytes rows)
 {
-    const struct node *node = context;
+    struct node *node = context;
     ASSERT(shard < node->replicas.shard_count && index > 0);
     leadership_handle_snapshot(node->exec, shard, index, rows);
+    node_follow_splits(node);
     server_empty_outbox(node->server);
 }
 
@@ -467,6 +507,7 @@ static void open_snapshots(struct node *node)
         .readers = node->workers.readers,
         .store_worker = node->workers.store,
         .installed = handle_installed_snapshot,
+        .child_keeps = catalog_child_keeps,
         .context = node,
     };
     node->snapshots = snapshots_new(&options);

@@ -5,10 +5,11 @@
 #include "exec/exec.h"
 #include "node/descriptors.h"
 #include "node/internal.h"
+#include "raft/group/split.h"
 #include "router/forward/forward_server.h"
 #include "router/forward/origin.h"
 
-void node_add_shard(struct node *node, struct shard *shard)
+static void add_shard(struct node *node, struct shard *shard)
 {
     uint32_t id = shard_id(shard);
     ASSERT(id == node->replicas.shard_count && id < slot_map_table(&node->slot_map)->shard_count);
@@ -22,11 +23,76 @@ void node_add_shard(struct node *node, struct shard *shard)
         forward_server_add_shard(node->forward_server, id);
     }
     exec_add_shard(node->exec, id);
-    server_update_shards(node->server);
     archive_add_shard(node->archive, id);
     cuts_handle_split(node->cuts);
     node_divide_limits(node);
     exec_set_limits(node->exec, limits_for_exec(&node->limits, node->options.long_work_min));
+}
+
+/* Returns false if the shard has no table with more shards than *table. */
+static bool take_newer_table(const struct shard *shard, struct slot_table *table)
+{
+    if (shard_slots_version(shard) <= table->shard_count)
+        return false;
+    bool is_valid = slot_table_decode(shard_slot_table(shard), table);
+    ASSERT(is_valid); /* The store has checked the row. */
+    return true;
+}
+
+static void grow_to_table_of(struct node *node, const struct shard *owner)
+{
+    struct slot_table table = *slot_map_table(&node->slot_map);
+    struct shard *children[SLOT_TABLE_SHARDS_MAX];
+    uint32_t first = node->replicas.shard_count;
+    (void)take_newer_table(owner, &table);
+    for (uint32_t id = first; id < table.shard_count; id++) {
+        if ((children[id] = node_open_child(node, id)) != NULL)
+            continue;
+        /* Without the child, this node would route its keys to the parent (L14). */
+        node->failure = "the child of a split cannot be opened; see the lines above";
+        while (id-- > first)
+            shard_close(children[id]);
+        return;
+    }
+    slot_map_set_table(&node->slot_map, &table);
+    for (uint32_t id = first; id < table.shard_count; id++)
+        add_shard(node, children[id]);
+    server_update_shards(node->server);
+    log_write(node->log, LOG_LEVEL_NOTICE, "Shard %u has split; the cluster has %u shards",
+              shard_id(owner), table.shard_count);
+    if (wal_group_count(node->wal) == node->replicas.shard_count) {
+        wal_recovery_free(node->early_children);
+        node->early_children = NULL;
+    }
+}
+
+void node_follow_splits(struct node *node)
+{
+    ACTIVE_SET_FOR_EACH(&node->replicas, id) {
+        if (shard_slots_version(node_shard(node, id)) > node->replicas.shard_count)
+            grow_to_table_of(node, node_shard(node, id));
+    }
+}
+
+bool node_restore_slot_table(struct node *node, struct buf *error)
+{
+    struct replicas *replicas = &node->replicas;
+    struct slot_table table = *slot_map_table(&node->slot_map);
+    REPLICAS_FOR_EACH(replicas, id)
+        (void)take_newer_table(node_shard(node, id), &table);
+    slot_map_set_table(&node->slot_map, &table);
+    /* Such a child has no rows, which would name it. It returns when its split is applied again. */
+    while (replicas->shard_count > table.shard_count)
+        shard_close(replicas_remove_last(replicas));
+    while (replicas->shard_count < table.shard_count) {
+        struct shard *child = node_open_child(node, replicas->shard_count);
+        if (child == NULL) {
+            buf_printf(error, "shard %u cannot be opened", replicas->shard_count);
+            return false;
+        }
+        replicas_add(replicas, child);
+    }
+    return true;
 }
 
 void node_divide_limits(struct node *node)

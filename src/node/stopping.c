@@ -1,6 +1,7 @@
 #include "node/stopping.h"
 
 #include "base/util/mem.h"
+#include "raft/group/split.h"
 #include "exec/task/offload.h"
 #include "exec/task/poison.h"
 #include "exec/turn.h"
@@ -99,7 +100,7 @@ static bool is_transferring_leadership(const struct stopping *stopping)
 static bool are_all_shards_flushed(const struct stopping *stopping)
 {
     REPLICAS_FOR_EACH(stopping->options.replicas, id) {
-        if (!shard_is_flushed(replicas_get(stopping->options.replicas, id)) ||
+        if (!shard_is_flushed_or_held(replicas_get(stopping->options.replicas, id)) ||
             shard_store_is_busy(replicas_get(stopping->options.replicas, id)) ||
             !shard_flushed_index_is_logged(replicas_get(stopping->options.replicas, id)))
             return false;

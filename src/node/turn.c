@@ -304,6 +304,7 @@ static void record_turn_duration(struct node *node, uint64_t begin_us)
 static void apply_entries(struct node *node)
 {
     exec_apply_entries(node->exec);
+    node_follow_splits(node);
     server_empty_outbox(node->server);
 }
 
@@ -341,6 +342,8 @@ enum node_state node_turn(struct node *node, struct net_events events)
     node_update_forwarding(node);
     exec_begin_turn(node->exec, node->now);
     apply_entries(node);
+    if (node->failure != NULL)
+        return NODE_FAILED;
     node_confirm_users(node);
     ports_update(node->ports, stopping_phase(node->stopping) != STOPPING_NOT_YET);
     server_execute(node->server, node->now);
@@ -396,7 +399,7 @@ void node_request_shutdown(struct node *node)
 const char *node_failure(const struct node *node)
 {
     const char *text;
-    return wal_failed(node->wal, &text) ? text : NULL;
+    return wal_failed(node->wal, &text) ? text : node->failure;
 }
 
 size_t node_waiting_jobs(const struct node *node)

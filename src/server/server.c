@@ -307,6 +307,7 @@ void server_set_sentinel_port(struct server *server, const struct side_port *por
 void server_update_shards(struct server *server)
 {
     forwarding_update_shards(&server->requests);
+    forwarding_update_routes(&server->requests);
 }
 
 void server_empty_outbox(struct server *server)

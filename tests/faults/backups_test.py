@@ -6,7 +6,6 @@ import glob
 import os
 import random
 import shutil
-import signal
 import subprocess
 import tempfile
 import threading
@@ -14,7 +13,7 @@ import time
 
 import pytest
 
-from admin import ADMIN, admin, admin_json, url
+from admin import ADMIN, admin, admin_json, killed_at, url
 from certificates import Certificates
 from cluster import Cluster, fields, shard_line
 from data_files import flip, is_refused
@@ -152,15 +151,6 @@ def following(server, dest):
     finally:
         process.kill()
         process.wait()
-
-
-def killed_at(step, *words):
-    """Runs the tool, and kills it before its step-th change of a file. True if it got so far."""
-    done = admin(*words, env={**os.environ, "LD_PRELOAD": built("preload/killed_at_step.so"),
-                              "QUOIN_KILL_AT_STEP": str(step),
-                              "ASAN_OPTIONS": "verify_asan_link_order=0"})
-    assert done.returncode in (0, -signal.SIGKILL), done
-    return done.returncode != 0
 
 
 def refuses_to_start(directory):

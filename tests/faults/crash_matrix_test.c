@@ -12,6 +12,7 @@
  *                                                three: three nodes; no argument: all runs
  *   crash_matrix_test forming                    the runs with sockets and the real clock
  *   crash_matrix_test archive                    a single node with a reader of the archive
+ *   crash_matrix_test splits                     a single node whose shard splits twice
  *   crash_matrix_test repairs                    quoin-admin recover, and setting files aside
  *   QUOIN_PLAN="RUN STEP PASSING STRIKE CRASH"   runs only this plan, as a failure has printed it;
  *                                                after a kill: STEP PASSING STRIKE CRASH again
@@ -42,6 +43,7 @@
 #include "steps/forming.h"
 #include "steps/repairs.h"
 #include "raft/group/internal.h"
+#include "raft/group/split.h"
 #include "soak.h"
 
 enum {
@@ -279,6 +281,38 @@ static void run_archive(struct box *box)
     archive_user_fini(&user);
 }
 
+static bool has_split(const struct box *box, uint32_t shard_count)
+{
+    struct pending_split split;
+    const struct node *node = box->machines[0].node;
+    return node != NULL && node->replicas.shard_count == shard_count &&
+           !shard_pending_split(box_shard(box, 0), &split);
+}
+
+/* A crash may lose the order, so it is repeated. A second order for the same slot is refused. */
+static void split_first_shard(struct box *box, uint32_t shard_count, const char *order)
+{
+    for (int i = 0; i < CALM_TICKS_MAX && !has_split(box, shard_count); i++) {
+        if (box_serves(box) && i % 10 == 0)
+            box_send_once(box, order);
+        write_for(box, 1);
+    }
+    if (!has_split(box, shard_count))
+        box_violate(box, "the split does not end");
+}
+
+/* The writer has keys in all three parts. */
+static void run_split(struct box *box)
+{
+    box->machines[0].config.enable_debug_command = CONFIG_DEBUG_YES;
+    write_for(box, 10);
+    split_first_shard(box, 2, "RAFT SPLIT 0 10000\r\n");
+    box_crash(box, 0, SIM_CRASH_TEAR);
+    split_first_shard(box, 3, "RAFT SPLIT 0 5000\r\n");
+    write_for(box, 10);
+    end_run(box);
+}
+
 /* ---- three nodes ---- */
 
 enum { LAST = 2 }; /* the position of the node that is stopped and receives snapshots */
@@ -402,17 +436,12 @@ struct run_kind {
 };
 
 static const struct run_kind RUNS[] = {
-    {"alone", 1, 0, run_alone},
-    {"everysec", 1, 0, run_everysec},
-    {"leader", 3, 0, run_three},
-    {"member", 3, LAST, run_three},
-    {"founder", 2, 0, NULL},
-    {"joiner", 2, 1, NULL},
-    {"lives", 1, 0, run_lives},
-    {"building", 1, 0, building_run},
-    {"archive", 1, 0, run_archive},
-    {"recover", 3, 0, run_recover},
-    {"quarantine", 3, LAST, run_quarantine},
+    {"alone", 1, 0, run_alone},     {"everysec", 1, 0, run_everysec},
+    {"leader", 3, 0, run_three},    {"member", 3, LAST, run_three},
+    {"founder", 2, 0, NULL},        {"joiner", 2, 1, NULL},
+    {"lives", 1, 0, run_lives},     {"building", 1, 0, building_run},
+    {"archive", 1, 0, run_archive}, {"split", 1, 0, run_split},
+    {"recover", 3, 0, run_recover}, {"quarantine", 3, LAST, run_quarantine},
 };
 
 /* The current plan, as text for the signal handler. */
@@ -770,6 +799,12 @@ static void try_repair(const char *name)
     assert_true(tried > 0);
 }
 
+static void a_split_continues_after_a_stop_at_every_step(void **state)
+{
+    (void)state;
+    try_all("split");
+}
+
 static void a_recovery_can_be_repeated_after_a_stop_at_every_step(void **state)
 {
     (void)state;
@@ -958,6 +993,9 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_recovery_can_be_repeated_after_a_stop_at_every_step),
         cmocka_unit_test(files_are_quarantined_completely_after_a_stop_at_every_step),
     };
+    const struct CMUnitTest splits[] = {
+        cmocka_unit_test(a_split_continues_after_a_stop_at_every_step),
+    };
     setvbuf(stdout, NULL, _IOLBF, 0);
     signal(SIGABRT, on_abort);
     signal(SIGALRM, on_abort);
@@ -977,5 +1015,7 @@ int main(int argc, char **argv)
         failed += cmocka_run_group_tests(three, NULL, NULL);
     if (argc < 2 || strcmp(argv[1], "repairs") == 0)
         failed += cmocka_run_group_tests(repairs, NULL, NULL);
+    if (argc < 2 || strcmp(argv[1], "splits") == 0)
+        failed += cmocka_run_group_tests(splits, NULL, NULL);
     return failed;
 }

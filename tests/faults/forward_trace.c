@@ -431,6 +431,6 @@ int main(int argc, char **argv)
         return 2;
     }
     setvbuf(stdout, NULL, _IOLBF, 0);
-    cluster_run(seed, false, false, false, MODE_NONE);
+    cluster_run(seed, false, (struct cluster_kind){0});
     return 0;
 }

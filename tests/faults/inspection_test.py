@@ -218,16 +218,16 @@ def append_record(server, kind, group):
 
 
 @pytest.mark.parametrize("kind, group, words, others",
-                         [(8, 5, "has shard 5", [5]), (9, 1, "lacks shard 1", [])],
+                         [(8, 5, "lacks shard 2", [5]), (9, 1, "lacks shard 1", [])],
                          ids=["added", "dropped"])
-def test_a_log_with_other_groups_than_shards_is_read_but_starts_no_node(kind, group, words, others):
+def test_a_log_that_lacks_a_group_is_read_but_starts_no_node(kind, group, words, others):
     with filled(shards=2, flush_age_ms=3600000) as server:
         server.kill()
         append_record(server, kind, group)
         report = inspect(server)
         same(report["log"]["error"], "")
         same([one["group"] for one in report["other_groups"]], others)
-        assert f"the log {words}, but quoin.id has 2 shards" in report["refusal"], report["refusal"]
+        assert f"the log {words}" in report["refusal"], report["refusal"]
         must_be_refused_as_told(server, report)
         # A recovery shows its plan (3), unless the only entries of a shard were dropped (1).
         admin("recover", "--dir", server.data, code=3 if others else 1)

@@ -118,6 +118,6 @@ int main(int argc, char **argv)
         return 2;
     }
     setvbuf(stdout, NULL, _IOLBF, 0);
-    cluster_run(seed, false, false, false, MODE_TRANSACTIONS);
+    cluster_run(seed, false, (struct cluster_kind){.mode = MODE_TRANSACTIONS});
     return 0;
 }

@@ -5,9 +5,11 @@
 """
 
 import json
+import os
+import signal
 import subprocess
 
-from options import path_of
+from options import built, path_of
 
 ADMIN = path_of("quoin-admin")
 
@@ -22,6 +24,15 @@ def admin(*words, code=None, timeout=120, **options):
 
 def admin_json(*words, code=0, **options):
     return json.loads(admin(*words, "--json", code=code, **options).stdout)
+
+
+def killed_at(step, *words):
+    """Runs the tool, and kills it before its step-th change of a file. True if it got so far."""
+    done = admin(*words, env={**os.environ, "LD_PRELOAD": built("preload/killed_at_step.so"),
+                              "QUOIN_KILL_AT_STEP": str(step),
+                              "ASAN_OPTIONS": "verify_asan_link_order=0"})
+    assert done.returncode in (0, -signal.SIGKILL), done
+    return done.returncode != 0
 
 
 def url(server, login=""):

@@ -35,6 +35,8 @@ class Cluster:
     """`formed` of `count` nodes list each other; the others only get ports, for add(). The
     directives are those of Server."""
 
+    split_count = 0  # A test that splits shards raises this.
+
     def __init__(self, formed=3, count=None, start=True, has_links=False, **directives):
         builds_cluster()
         self.count = count or formed
@@ -213,7 +215,7 @@ class Cluster:
 
     @property
     def shard_count(self):
-        return int(self.directives.get("shards", 1))
+        return int(self.directives.get("shards", 1)) + self.split_count
 
     def runs(self, number):
         process = self[number].process

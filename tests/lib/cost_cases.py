@@ -606,7 +606,8 @@ EXEMPT = {
         cluster|replicate cluster|reset cluster|saveconfig cluster|set-config-epoch
         cluster|setslot cluster|shards cluster|slaves
         cluster|slot-stats cluster|slots raft|add raft|info
-        raft|members raft|promote raft|remove raft|snapshot raft|transfer shutdown bgrewriteaof
+        raft|members raft|promote raft|remove raft|snapshot raft|split raft|transfer shutdown
+        bgrewriteaof
         bgsave failover lastsave psync replconf replicaof save slaveof sync
         backup|begin backup|end observe|health observe|node""",
     "a reply of limited size, or one log entry; helper threads read the files": """

@@ -579,6 +579,12 @@ void leader_enable_forwarding(struct exec *exec)
     exec->has_forwarding = true;
 }
 
+struct route route_of_request(const struct exec *exec, const struct request *request)
+{
+    (void)exec, (void)request;
+    return (struct route){.kind = ROUTE_ONE};
+}
+
 /* All keys belong to the first shard if requests are forwarded. */
 bool route_find_shard(const struct exec *exec, const struct request *request, uint32_t *shard)
 {

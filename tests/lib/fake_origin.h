@@ -156,6 +156,11 @@ uint64_t origin_find_writer(const struct origin *origin, uint32_t shard, uint64_
     return 0;
 }
 
+void origin_update_routes(struct origin *origin, origin_route_fn *route, void *context)
+{
+    (void)origin, (void)route, (void)context;
+}
+
 void origin_set_barrier(struct origin *origin)
 {
     (void)origin;

@@ -317,7 +317,7 @@ static inline void add_split_rows(struct buf *rows, const struct slot_table *tab
     struct buf child_rows = {0}, value = {0};
     add_child_rows(&child_rows);
     pending_split_append(
-        &value, &(struct pending_split){index, table->shard_count - 1, buf_bytes(&child_rows)});
+        &value, &(struct pending_split){index, table->shard_count - 1, buf_bytes(&child_rows), 1});
     rows_append(rows, ROW_PUT, SPLIT_PENDING_KEY, buf_bytes(&value));
     buf_clear(&value);
     slot_table_append(&value, table);

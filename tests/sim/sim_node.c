@@ -5,6 +5,7 @@
  *   sim_node --seed N                           one, with a trace
  *   sim_node --transactions --seeds ...         only runs with requests over several shards
  *   sim_node --SCENARIO --seeds ...             only runs of a scenario (past/scenarios.h)
+ *   sim_node --splits --seeds ...               only runs in which shards split (node/splits.h)
  *   sim_node --mutant NAME --seeds FROM:COUNT   with a planted bug: must fail
  *
  * The nodes run real turns (node_turn) with a simulated disk, store, clock, network and helper
@@ -93,12 +94,26 @@ static enum mode draw_mode(uint64_t seed)
 
 static void run_seed(uint64_t seed, bool is_traced, bool has_transactions)
 {
-    if (has_transactions)
-        cluster_run(seed, is_traced, seed % 4 == 0, true, MODE_TRANSACTIONS);
-    else if (draws_one_node(seed))
+    struct cluster_kind kind = {.is_storm = has_transactions ? seed % 4 == 0 : draws_storm(seed),
+                                .may_lose_writes = true,
+                                .mode = has_transactions ? MODE_TRANSACTIONS : draw_mode(seed)};
+    if (!has_transactions && draws_one_node(seed))
         alone_run(seed, is_traced);
     else
-        cluster_run(seed, is_traced, draws_storm(seed), true, draw_mode(seed));
+        cluster_run(seed, is_traced, kind);
+}
+
+static void run_splits(uint64_t seed, bool is_traced)
+{
+    static const enum mode modes[] = {MODE_TRANSACTIONS, MODE_TRANSACTIONS, MODE_REPLICAS,
+                                      MODE_EVICTION,     MODE_QUEUES,       MODE_NONE};
+    struct prng prng = prng_init(seed * 0x9e3779b97f4a7c15 + 6);
+    struct cluster_kind kind = {.may_lose_writes = true, .has_splits = true};
+    kind.is_storm = prng_chance(&prng, STORM_PER_MILLION);
+    kind.mode = modes[prng_below(&prng, COUNT_OF(modes))];
+    if (NODE_MUTANT(splits_trust_old_coordinators))
+        kind = (struct cluster_kind){.has_splits = true, .mode = MODE_TRANSACTIONS};
+    cluster_run(seed, is_traced, kind);
 }
 
 /* ---- the program ---- */
@@ -137,11 +152,8 @@ static bool parse_seeds(const char *text, uint64_t *first, uint64_t *count)
 static const struct named_scenario {
     const char *name;
     void (*run)(uint64_t seed, bool is_traced);
-} scenarios[] = {{"copies", copies_run},
-                 {"outages", outages_run},
-                 {"backups", backups_run},
-                 {"import", import_run},
-                 {"cache", cache_run}};
+} scenarios[] = {{"copies", copies_run}, {"outages", outages_run}, {"backups", backups_run},
+                 {"import", import_run}, {"cache", cache_run},     {"splits", run_splits}};
 
 /* Returns the scenario whose name is followed by `end` in the text, or NULL. */
 static const struct named_scenario *find_scenario(const char *text, char end)

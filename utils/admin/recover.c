@@ -56,7 +56,7 @@ static void print_plan(const char *dir, const struct recover_plan *plan)
             (void)printf("other member: node %" PRIu64 " at %s:%u\n", member->node, member->host,
                          member->port);
     }
-    for (uint32_t id = 0; id < plan->old.shards; id++)
+    for (uint32_t id = 0; id < plan->shard_count; id++)
         print_shard(&plan->shards[id], id);
     print_gaps(plan);
     if (plan->log_damage.size > 0)
@@ -107,7 +107,7 @@ static void print_json(const char *dir, const struct recover_plan *plan, bool is
     json_hex(&json, "old_cluster", plan->old.cluster_id);
     json_number(&json, "node", plan->next.node_id);
     json_begin(&json, "shards", '[');
-    for (uint32_t id = 0; id < plan->old.shards; id++)
+    for (uint32_t id = 0; id < plan->shard_count; id++)
         put_shard(&json, &plan->shards[id], id);
     json_end(&json, ']');
     put_gaps(&json, plan);

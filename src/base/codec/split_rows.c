@@ -36,6 +36,7 @@ bool slot_table_decode(struct bytes value, struct slot_table *out)
 void pending_split_append(struct buf *out, const struct pending_split *split)
 {
     put_u64(out, split->index);
+    put_u64(out, split->term);
     put_u32(out, split->child);
     buf_append(out, split->child_rows);
 }
@@ -44,6 +45,7 @@ bool pending_split_decode(struct bytes value, struct pending_split *out)
 {
     struct fields fields = fields_of(value);
     out->index = read_u64(&fields);
+    out->term = read_u64(&fields);
     out->child = read_u32(&fields);
     out->child_rows = fields.rest;
     struct row row;
@@ -60,6 +62,8 @@ bool pending_split_decode(struct bytes value, struct pending_split *out)
 bool rows_are_split(struct bytes rows)
 {
     struct row row;
-    return rows_next(&rows, &row) == ROWS_OK && row.op != ROW_DELETE &&
-           bytes_equal(row.key, SPLIT_PENDING_KEY);
+    bool has_row = rows_next(&rows, &row) == ROWS_OK;
+    if (has_row && row.key.data[0] == ROW_KIND_CHANGES)
+        has_row = rows_next(&rows, &row) == ROWS_OK;
+    return has_row && row.op != ROW_DELETE && bytes_equal(row.key, SPLIT_PENDING_KEY);
 }

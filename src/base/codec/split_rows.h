@@ -2,7 +2,7 @@
  * (fsm/store/FORMAT.md). The *split entry* is the log entry of the parent that puts both rows.
  *
  *   M slots -> (first:le16 last:le16){shards}     the slots of each shard, by its id
- *   M split -> index:le64 child:le32 rows         rows: the N rows of the child
+ *   M split -> index:le64 term:le64 child:le32 rows     rows: the N rows of the child
  *
  * Splits happen one after the other, and each adds one shard. So the number of shards is also the
  * version of the table. A shard without the row `M slots` has the slots of its first start. */
@@ -40,6 +40,7 @@ struct pending_split {
     uint64_t index; /* of the split entry */
     uint32_t child;
     struct bytes child_rows; /* puts of N rows; borrowed */
+    uint64_t term;           /* of the split entry */
 };
 
 void pending_split_append(struct buf *out, const struct pending_split *split);
@@ -47,5 +48,5 @@ void pending_split_append(struct buf *out, const struct pending_split *split);
 MUST_USE bool pending_split_decode(struct bytes value, struct pending_split *out);
 
 /* Returns whether these are the rows of a split entry, whose first row is the put of `M split`.
- * O(1). */
+ * Only a C row may precede it. O(1). */
 bool rows_are_split(struct bytes rows);

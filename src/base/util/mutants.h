@@ -318,7 +318,27 @@
     /* L18: A change of a user is acknowledged before the journal has it. */                       \
     X(cache_syncs_no_users)                                                                        \
     /* L18: The journal does not get the users of a snapshot. */                                   \
-    X(cache_snapshots_store_no_users)
+    X(cache_snapshots_store_no_users)                                                              \
+    /* L14: A parent drops the keys of its child before the child has committed an entry. */       \
+    X(splits_end_before_commit)                                                                    \
+    /* A parent flushes later entries while its clone is not published yet. */                     \
+    X(splits_flush_before_clone)                                                                   \
+    /* A clone is published before the log of the child has its term. */                           \
+    X(splits_store_rows_before_term)                                                               \
+    /* The members of a parent change while the child may still need their rows. */                \
+    X(splits_let_members_change)                                                                   \
+    /* L14: A leader serves an origin that does not know its last split. */                        \
+    X(splits_trust_old_origins)                                                                    \
+    /* L14: The same for a coordinator. */                                                         \
+    X(splits_trust_old_coordinators)                                                               \
+    /* L8: An origin sends a write to the child without the receipts of the parent. */             \
+    X(splits_repeat_at_child)                                                                      \
+    /* L13: A shard splits although a transaction has a part in it. */                             \
+    X(splits_ignore_participants)                                                                  \
+    /* The N rows of a split entry lack the changes during the count. */                           \
+    X(splits_count_old_keys)                                                                       \
+    /* L14: The keys of the child stay in the memory of the parent. */                             \
+    X(splits_keep_foreign_objects)
 
 /* The crash matrix must detect these bugs of the archive. */
 #define NODE_ARCHIVE_MUTANTS_LIST(X)                                                               \

@@ -75,6 +75,7 @@
     X(wal_batch_synced)        /* All batches written so far are durable. */                       \
     X(wal_segment_retired)     /* An unneeded segment was deleted or became a spare file. */       \
     X(wal_retirement_synced)   /* The deletion or renaming of an unneeded segment is durable. */   \
+    X(group_put)               /* The next batch of the log adds the child of a split. */          \
     X(hard_state_put)          /* The next batch of the log contains the term and the vote. */     \
     X(members_put)             /* The next batch of the log contains a change of the members. */   \
     X(stored_reported)         /* The Raft core may acknowledge what the log has stored. */        \

@@ -115,6 +115,7 @@ static inline struct cache_slot begin_slot(struct object_cache *cache, struct ke
         .index = cache->open_index,
         .logged_due_ms = object->is_logged ? due_ms : 0,
         .logged_size = cache_counted_size(cache, object),
+        .had_expiry = object_is_present(object) && object->has_expire,
     };
 }
 

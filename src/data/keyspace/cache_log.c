@@ -7,7 +7,6 @@
  *
  * Rows that cache_mirror_entry receives may come from another member, and are checked (L11). */
 #include "base/codec/row_key.h"
-#include "base/util/endian.h"
 #include "base/util/mutants.h"
 #include "data/keyspace/cache_describe.h"
 #include "data/keyspace/cache_internal.h"
@@ -40,14 +39,8 @@ static void append_keyspace_ids(struct object_cache *cache, struct buf *rows)
 
 static void append_key_counts(struct keyspace *keyspace, struct buf *rows)
 {
-    uint8_t key[5] = {ROW_KIND_KEYSPACE};
-    put_be32(key + 1, keyspace->id);
-    uint8_t *at =
-        rows_append_space(rows, ROW_PUT, bytes_of(key, sizeof(key)), DATABASE_COUNTS_SIZE);
-    ASSERT(keyspace->keys >= 0 && keyspace->expiring >= 0 && keyspace->expiring <= keyspace->keys);
-    put_le64(at, (uint64_t)keyspace->keys);
-    put_le64(at + 8, (uint64_t)keyspace->expiring);
-    put_le64(at + 16, (uint64_t)keyspace->size);
+    database_append_counts(rows, keyspace->id,
+                           (struct key_tally){keyspace->keys, keyspace->expiring, keyspace->size});
     keyspace->counts_changed = false;
 }
 
@@ -164,10 +157,24 @@ uint64_t cache_measure_object(const struct object_cache *cache, struct object *o
     return cache_counted_size(cache, object);
 }
 
+void cache_begin_tally(struct object_cache *cache, uint16_t first_slot)
+{
+    ASSERT(!cache->is_open && first_slot > 0);
+    cache->tally_slot = first_slot;
+    CACHE_FOR_EACH(database, cache)
+        database->keyspace->tally = (struct key_tally){0};
+}
+
 /* The size of the keyspace may come from a wrong N row, so it is kept above 0 (L11). */
-void cache_record_size(const struct cache_slot *slot, uint64_t size)
+void cache_record_size(const struct object_cache *cache, const struct cache_slot *slot,
+                       uint64_t size, bool has_expiry)
 {
     struct keyspace *keyspace = slot->keyspace;
+    if (cache_has_tally(cache) && slot->object->order >> 48 >= cache->tally_slot) {
+        keyspace->tally.keys += (size > 0) - (slot->logged_size > 0);
+        keyspace->tally.expiring += has_expiry - slot->had_expiry;
+        keyspace->tally.size += (int64_t)(size - slot->logged_size);
+    }
     if (size == slot->logged_size)
         return;
     keyspace->size += (int64_t)(size - slot->logged_size);
@@ -190,7 +197,8 @@ void cache_close_entry(struct object_cache *cache, struct buf *rows)
     for (uint64_t at = cache->open_from; at < cache->tail; at++) {
         const struct cache_slot *slot = &cache->ring[at & cache->ring_mask];
         if (slot->object != NULL)
-            cache_record_size(slot, cache_measure_object(cache, slot->object));
+            cache_record_size(cache, slot, cache_measure_object(cache, slot->object),
+                              object_is_present(slot->object) && slot->object->has_expire);
     }
     if (cache_has_change_stream(cache))
         cache_append_changes_row(cache, rows);
@@ -457,6 +465,7 @@ static void assign_applied_keyspaces(struct object_cache *cache)
             continue;
         database->keyspace->next = replaced;
         replaced = database->keyspace;
+        cache_end_tally(cache);
     }
     CACHE_FOR_EACH(database, cache) {
         if (database->keyspace->id == database->applied_id)
@@ -554,6 +563,7 @@ void cache_mirror_entry(struct object_cache *cache, uint64_t index, struct bytes
     ASSERT(cache->flushes.count == 0);
     ASSERT(cache->head == cache->tail && !cache->is_open && index > cache->released);
     cache->released = index;
+    cache_end_tally(cache);
     struct row row;
     struct row_key key;
     while (rows_next(&rows, &row) == ROWS_OK) {
@@ -691,6 +701,7 @@ void cache_encode_and_undo_open_entry(struct object_cache *cache, struct buf *ro
     cache->changes = NULL;
     cache_close_entry(cache, rows);
     cache->changes = changes;
+    cache_end_tally(cache);
     return_to_applied_state(cache);
 }
 
@@ -740,6 +751,22 @@ static void replace_by_empty_databases(struct object_cache *cache)
         garbage_add_keyspace(&cache->garbage, database->keyspace);
         database->keyspace = cache_keyspace_new(database->applied_id, database->number);
     }
+}
+
+void cache_forget_keys(struct object_cache *cache)
+{
+    ASSERT(cache->head == cache->tail && !cache->is_open && !cache->is_updating_filters);
+    CACHE_FOR_EACH(database, cache) {
+        struct keyspace *old = database->keyspace;
+        struct keyspace *empty = database->keyspace = cache_keyspace_new(old->id, database->number);
+        empty->keys_applied = old->keys_applied;
+        empty->expiring_applied = old->expiring_applied;
+        empty->size_applied = old->size_applied;
+        reset_counts(empty);
+        mark_keyspace_incomplete(empty);
+        garbage_add_keyspace(&cache->garbage, old);
+    }
+    watch_notify_database(cache->signals.watches, EVERY_DATABASE, NULL, NULL);
 }
 
 void cache_replace_by_snapshot(struct object_cache *cache, uint64_t index, struct bytes rows)

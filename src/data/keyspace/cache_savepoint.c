@@ -19,7 +19,7 @@ struct saved_object {
     uint64_t position; /* the new ring slot of the object */
     uint64_t size;     /* cache_counted_size */
     int64_t due_ms;    /* cache_earliest_expiry_ms */
-    bool is_present;
+    bool is_present, has_expiry;
 };
 
 bool cache_may_set_savepoint(const struct object_cache *cache)
@@ -100,7 +100,9 @@ void cache_save_earlier_change(struct object_cache *cache, struct object *object
     const struct saved_object saved = {.position = cache->tail,
                                        .size = cache_measure_object(cache, object),
                                        .due_ms = cache_earliest_expiry_ms(object),
-                                       .is_present = object_is_present(object)};
+                                       .is_present = object_is_present(object),
+                                       .has_expiry =
+                                           object_is_present(object) && object->has_expire};
     save_rows(cache, slot);
     buf_append(&cache->savepoint.objects, bytes_of(&saved, sizeof(saved)));
     cache_append_slot(cache, *slot);
@@ -114,7 +116,8 @@ static void count_saved_objects_as_logged(struct object_cache *cache)
         struct saved_object saved;
         memcpy(&saved, objects->data + at, sizeof(saved));
         struct cache_slot *slot = &cache->ring[saved.position & cache->ring_mask];
-        cache_record_size(slot, saved.size);
+        cache_record_size(cache, slot, saved.size, saved.has_expiry);
+        slot->had_expiry = saved.has_expiry;
         slot->logged_size = saved.size;
         slot->logged_due_ms = saved.is_present ? saved.due_ms : 0;
         slot->object->is_logged = saved.is_present;

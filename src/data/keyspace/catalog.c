@@ -394,6 +394,13 @@ static bool parse_key(struct bytes row_key, struct catalog_key *key)
     return true;
 }
 
+bool catalog_child_keeps(struct bytes row_key)
+{
+    struct catalog_key key;
+    return !parse_key(row_key, &key) || key.bytes[1] == CATALOG_CHANGE_STREAM ||
+           key.bytes[1] == CATALOG_UPSTREAM_POSITION;
+}
+
 bool catalog_is_key_of_kind(struct bytes row_key, enum catalog_kind kind)
 {
     struct catalog_key key;

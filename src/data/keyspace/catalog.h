@@ -38,8 +38,9 @@ enum catalog_kind {
     CATALOG_UPSTREAM_POSITION = 'P',
     CATALOG_ACCESS_KEY = 'k', /* server/access/access_keys.h */
     CATALOG_ACL_LOAD = 'l',   /* the last ACL LOAD (server/session/users.h); the name is empty */
+    CATALOG_SPLIT = 'S',      /* the last order of a split (exec/catalog/changes.h); no name */
 };
-enum { CATALOG_KIND_COUNT = 13 };
+enum { CATALOG_KIND_COUNT = 14 };
 
 enum { CATALOG_NAME_MAX = 64 * 1024 };
 
@@ -167,6 +168,10 @@ void catalog_append_key_range(struct buf *from, struct buf *to);
 
 /* Returns whether this is the row key of a catalog entry of the kind. */
 bool catalog_is_key_of_kind(struct bytes row_key, enum catalog_kind kind);
+
+/* Returns whether the child of a split inherits the M row with this key: it leaves only the catalog
+ * entries of the cluster to its parent. Any thread may call this. */
+bool catalog_child_keeps(struct bytes row_key);
 
 /* Decodes a put of a catalog entry. Returns false if it is damaged, or belongs to no catalog entry.
  * *name and *data point into the row. */

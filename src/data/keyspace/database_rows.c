@@ -1,6 +1,7 @@
 #include "data/keyspace/database_rows.h"
 
 #include "base/codec/fields.h"
+#include "base/codec/row_key.h"
 #include "base/util/endian.h"
 
 #define KEYS_MAX (INT64_C(1) << 48) /* No keyspace can have more keys. */
@@ -72,4 +73,16 @@ bool database_decode_counts(struct bytes value, int64_t *keys, int64_t *expiring
     *expiring = (int64_t)get_le64(value.data + 8);
     *size = (int64_t)get_le64(value.data + 16);
     return *keys <= KEYS_MAX && *expiring >= 0 && *expiring <= *keys && *size >= 0;
+}
+
+void database_append_counts(struct buf *rows, uint32_t ksid, struct key_tally counts)
+{
+    uint8_t key[5] = {ROW_KIND_KEYSPACE};
+    put_be32(key + 1, ksid);
+    uint8_t *at =
+        rows_append_space(rows, ROW_PUT, bytes_of(key, sizeof(key)), DATABASE_COUNTS_SIZE);
+    ASSERT(counts.keys >= 0 && counts.expiring >= 0 && counts.expiring <= counts.keys);
+    put_le64(at, (uint64_t)counts.keys);
+    put_le64(at + 8, (uint64_t)counts.expiring);
+    put_le64(at + 16, (uint64_t)counts.size);
 }

@@ -40,3 +40,6 @@ int database_map_find_number(struct database_map map, uint32_t id);
 /* Decodes the value of an N row. Returns false if no leader can have written the row. */
 MUST_USE bool database_decode_counts(struct bytes value, int64_t *keys, int64_t *expiring,
                                      int64_t *size);
+
+/* Appends the put of an N row. */
+void database_append_counts(struct buf *rows, uint32_t ksid, struct key_tally counts);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/codec/fields.h"
+#include "base/codec/split_rows.h"
 #include "base/util/mem.h"
 #include "exec/catalog/edit.h"
 #include "exec/catalog/stored_scripts.h"
@@ -274,6 +275,38 @@ static const char *write_backup(struct catalog_edit *edit, struct bytes argument
     return NULL;
 }
 
+/* ---- splits ---- */
+
+void split_order_append(struct buf *out, struct split_order order)
+{
+    put_u32(out, order.parent);
+    put_u32(out, order.child);
+    put_u16(out, order.slot);
+}
+
+bool split_order_decode(struct bytes data, struct split_order *out)
+{
+    struct fields fields = fields_of(data);
+    out->parent = read_u32(&fields);
+    out->child = read_u32(&fields);
+    out->slot = read_u16(&fields);
+    return fields_are_complete(&fields) && out->parent < out->child &&
+           out->child < SLOT_TABLE_SHARDS_MAX && out->slot < SLOT_COUNT;
+}
+
+static const char *write_split(struct catalog_edit *edit, struct bytes argument)
+{
+    struct bytes name = BYTES_LITERAL(""), old;
+    struct split_order order, last;
+    if (!split_order_decode(argument, &order))
+        return MALFORMED;
+    if (catalog_find(edit->catalog, CATALOG_SPLIT, name, &old) && split_order_decode(old, &last) &&
+        last.child >= order.child)
+        return "TRYAGAIN Another split is in progress";
+    catalog_edit_put(edit, CATALOG_SPLIT, name, argument);
+    return NULL;
+}
+
 /* ---- all changes ---- */
 
 const char *catalog_change_execute(struct catalog_edit *edit, struct stored_scripts *scripts,
@@ -291,6 +324,8 @@ const char *catalog_change_execute(struct catalog_edit *edit, struct stored_scri
         return write_upstream(edit, argument);
     case CATALOG_CHANGE_BACKUP:
         return write_backup(edit, argument);
+    case CATALOG_CHANGE_SPLIT:
+        return write_split(edit, argument);
     case CATALOG_CHANGE_USERS:
         return write_users(edit, argument);
     case CATALOG_CHANGE_SETTINGS:

@@ -59,6 +59,20 @@ struct reader_entry {
 /* Returns all zero if the data are malformed. */
 struct reader_entry reader_entry_parse(struct bytes data);
 
+/* The argument of CATALOG_CHANGE_SPLIT, and the data of CATALOG_SPLIT:
+ *
+ *   order := parent:le32 child:le32 slot:le16
+ *
+ * `child` is the number of shards that the sender knows. The order is refused if this id was
+ * assigned already, so splits happen one after the other. */
+struct split_order {
+    uint32_t parent, child;
+    uint16_t slot; /* the first one of the child */
+};
+
+void split_order_append(struct buf *out, struct split_order order);
+MUST_USE bool split_order_decode(struct bytes data, struct split_order *out);
+
 /* Executes a write in the open entry of shard 0. Returns NULL, or the error for the client if
  * nothing was changed. The argument may be malformed (L11). */
 const char *catalog_change_execute(struct catalog_edit *edit, struct stored_scripts *scripts,

@@ -26,6 +26,15 @@ static struct participant *participant_of_link(const struct list *link)
     return CONTAINER_OF(link, struct participant, link);
 }
 
+bool participants_use_shard(const struct participants *participants, const struct exec_shard *es)
+{
+    for (const struct list *at = participants->all.next; at != &participants->all; at = at->next) {
+        if (shard_of_participant(participant_of_link(at)) == es)
+            return true;
+    }
+    return false;
+}
+
 /* ---- messages ---- */
 
 static void answer(const struct participants *participants, uint64_t node,
@@ -59,12 +68,17 @@ static bool is_addressed(const struct participant *participant, uint64_t node,
            (participant->term == message->term || NODE_MUTANT(txn_new_leader_prepares));
 }
 
+static bool admits_participant(const struct exec_shard *es)
+{
+    return exec_leads(es) && !es->locks.refuses_participants;
+}
+
 static bool handle_step(struct participants *participants, uint64_t node,
                         const struct txn_message *message)
 {
     struct participant *participant = participant_find(participants, message->id, message->shard);
     bool may_create = participant == NULL &&
-                      exec_leads(&participants->exec->shards[message->shard]) &&
+                      admits_participant(&participants->exec->shards[message->shard]) &&
                       (message->term == 0 || NODE_MUTANT(txn_new_leader_prepares));
     if (may_create) {
         participant = create_participant(participants, node, message);

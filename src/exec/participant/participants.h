@@ -68,6 +68,9 @@ participants_commit(struct participants *participants,
  * transaction. */
 bool participants_lock_key_of_call(const struct exec_shard *es, const struct call *c);
 
+/* Returns whether any participant belongs to the shard. O(participants). */
+bool participants_use_shard(const struct participants *participants, const struct exec_shard *es);
+
 /* ---- for the phases of a turn ---- */
 
 /* Continues the participants that wait for their shard, repeats messages that may be lost, and

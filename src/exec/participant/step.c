@@ -22,6 +22,7 @@
 #include "exec/task/suspend.h"
 #include "exec/task/task.h"
 #include "exec/txn/too_large.h"
+#include "raft/group/split.h"
 
 enum {
     PARTICIPANT_SIZE_MAX = 128 << 20,
@@ -38,6 +39,7 @@ enum {
 /* The content of a STEP message. */
 struct step_input {
     uint16_t flags; /* enum txn_flag */
+    uint32_t shard_count;
     uint64_t time_us;
     uint64_t results_size_max;
     struct buf payload;
@@ -182,6 +184,7 @@ static bool read_input(const struct participant *participant, const struct txn_m
 {
     struct txn_lock lock;
     input->flags = message->flags;
+    input->shard_count = message->shard_count;
     input->time_us = message->time_us;
     input->results_size_max = message->results_size_max;
     buf_append(&input->payload, message->payload);
@@ -432,6 +435,11 @@ bool step_take_locks(struct request *request, enum exec_result *result)
                         "CLUSTERDOWN The new leader of a shard cannot commit its first entry");
         return false;
     }
+    /* A coordinator that does not know the last split of this shard may send keys of the child, or
+     * leave the child out (L14). */
+    if (step->is_open && step->input.shard_count < shard_slots_version(es->shard) &&
+        !NODE_MUTANT(splits_trust_old_coordinators))
+        participant_abort(step->participant, TXN_LOST, bytes_of(NULL, 0));
     struct txn_lock conflict;
     if (step->is_open && !has_memory_for_locks(step))
         refuse_step(step, CALL_NO_MEMORY);

@@ -16,6 +16,8 @@
 #include "exec/task/task.h"
 #include "router/slots/router.h"
 
+#define DIFFERENT_SHARDS "TRYAGAIN The nodes have chosen different shards"
+
 /* ---- creating a struct admission ---- */
 
 /* `es` is NULL if the request uses all shards of its route, or none. */
@@ -376,6 +378,8 @@ static struct admission admit_for_one_shard(struct exec_shard *es, struct reques
 {
     struct admission admission;
     ASSERT(request->queue != NULL || (request->command->runs & RUN_ALL_SHARDS) == 0);
+    if (request->origin != NULL && es->id > request->origin->shard)
+        return refuse_request(request, DIFFERENT_SHARDS);
     if (!exec_leads(es) && request->read_run.count > 0)
         return admit_follower_read(es, request);
     if (!exec_leads(es))
@@ -405,7 +409,7 @@ static struct admission admit_for_coordinator(struct exec_shard *es, struct requ
     /* The origin node looks for the effect in the shard to which it has sent the request. With
      * another value of cluster-enabled, the origin node may have chosen another shard. */
     if (request->origin != NULL && request->origin->shard != es->id)
-        return refuse_request(request, "TRYAGAIN The nodes have chosen different shards");
+        return refuse_request(request, DIFFERENT_SHARDS);
     if (!exec_leads(es))
         return redirect_to_leader(es, request);
     return is_leader_unready(es, request, &admission) ? admission : admit_if_writable(es, request);

@@ -32,8 +32,9 @@ struct lock_user {
 
 struct shard_locks {
     struct locks *table;
-    bool is_used;         /* Somebody holds or awaits a lock. */
-    struct list prepared; /* struct lock_user, by ticket */
+    bool is_used;              /* Somebody holds or awaits a lock. */
+    bool refuses_participants; /* new ones, because the shard is about to split */
+    struct list prepared;      /* struct lock_user, by ticket */
     /* The oldest transaction that has succeeded here since locking_wake_late_users last
      * looked. */
     bool has_progress;

@@ -114,16 +114,27 @@ void open_entry_propose_earlier_changes(struct exec_shard *es)
     ASSERT(index + 1 == cache->open_index);
 }
 
-void open_entry_propose_without_rows(struct exec_shard *es, struct bytes messages)
+static void propose_without_cache(struct exec_shard *es, struct bytes messages, struct bytes rows)
 {
     ASSERT(!es->cache->is_open && es->effects.rows.size == 0);
     struct buf payload = {0};
     exec_activate(es);
-    begin_payload(es, 0, &payload);
+    begin_payload(es, rows.size, &payload);
     change_stream_update(es);
     if (cache_has_change_stream(es->cache))
         changes_append_row(&payload, messages);
+    buf_append(&payload, rows);
     (void)propose_payload(es, &payload);
+}
+
+void open_entry_propose_without_rows(struct exec_shard *es, struct bytes messages)
+{
+    propose_without_cache(es, messages, bytes_of(NULL, 0));
+}
+
+void open_entry_propose_rows(struct exec_shard *es, struct bytes rows)
+{
+    propose_without_cache(es, bytes_of(NULL, 0), rows);
 }
 
 static void close_open_entry(struct exec_shard *es)

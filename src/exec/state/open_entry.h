@@ -50,6 +50,10 @@ void open_entry_propose_earlier_changes(struct exec_shard *es);
  * which may be empty. REQUIRES: no entry is open. */
 void open_entry_propose_without_rows(struct exec_shard *es, struct bytes messages);
 
+/* Proposes an entry with exactly these rows, which the object cache does not get before they are
+ * applied. REQUIRES: no entry is open. */
+void open_entry_propose_rows(struct exec_shard *es, struct bytes rows);
+
 /* Adds a D or R row (base/codec/txn_rows.h). REQUIRES: the entry is open. */
 void open_entry_add_txn_row(struct exec_shard *es, enum row_op op, uint8_t kind, struct txn_id id,
                             struct bytes value);

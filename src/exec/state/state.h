@@ -111,6 +111,7 @@ struct exec {
     struct remote_waiters *remote_waiters; /* participant/remote_waiters.h */
     struct chains *chains;                 /* participant/chains.h */
     struct coordinators *coordinators;     /* coordinator/coordinators.h */
+    struct splitter *splitter;             /* split/splitter.h */
     struct script_engine *scripts;
 
     /* Settings. */

@@ -23,6 +23,7 @@ void txn_message_encode(struct buf *out, const struct txn_message *message)
     if (message->kind == TXN_STEP) {
         put_u64(out, message->age.time_us);
         put_u64(out, message->age.tie);
+        put_u32(out, message->shard_count);
         put_u64(out, message->time_us);
         put_sized(out, message->locks);
     } else if (message->kind == TXN_RESULT) {
@@ -51,6 +52,7 @@ bool txn_message_decode(struct bytes bytes, struct txn_message *out)
     if (kind == TXN_STEP) {
         out->age.time_us = read_u64(&fields);
         out->age.tie = read_u64(&fields);
+        out->shard_count = read_u32(&fields);
         out->time_us = read_u64(&fields);
         out->locks = read_sized(&fields);
     } else if (kind == TXN_RESULT) {

@@ -21,7 +21,8 @@ enum { TXN_MESSAGE_MAX = 1000 << 20 }; /* maximum bytes of the locks and the pay
 #define TXN_TIME_MAX_US (UINT64_C(1) << 62) /* calculations with a later time could overflow */
 
 enum txn_kind {
-    TXN_STEP = 1, /* flags, age, term, results_size_max, time_us, locks, payload: commands */
+    TXN_STEP =
+        1, /* flags, age, shard_count, term, results_size_max, time_us, locks, payload: commands */
     /* status, flags, term, index: the results show no later entry; time_us, expiry_ms; payload:
      * results, or as the status says */
     TXN_RESULT = 2,
@@ -111,6 +112,7 @@ struct txn_message {
         uint64_t results_size_max; /* STEP: the bytes that its results may have; 0: no limit */
     };
     struct txn_age age;
+    uint32_t shard_count; /* STEP: that the coordinator knows; a new one ends the attempt */
     /* STEP: the time of the transaction, for TTLs. RESULT: the time of the shard when the step took
      * its locks; 0: it needed no new one. */
     uint64_t time_us;

@@ -219,7 +219,7 @@ static void write_last_rows(struct store_import *import)
             target->kv->ops->batch_put(target->batch, row.key, row.value);
     }
     meta_put_identity(target->kv, target->batch, &target->identity);
-    meta_put_installed(target->kv, target->batch, target->meta.index);
+    meta_put_installed(target->kv, target->batch, &target->meta);
     meta_put_position(target->kv, target->batch, &target->meta);
     write_batch(import);
 }
@@ -249,6 +249,7 @@ static void publish_generation(struct store_import *import)
     ASSERT(target->batch != NULL && target->name[0] != 0);
     const char *path = (const char *)target->path.data;
     target->meta.installed = target->meta.index;
+    target->meta.is_clone = is_clone(target);
     if (!NODE_MUTANT(install_before_rows))
         DURABLE_STEP_VOID(install_completed, write_last_batch(import));
     if (import->err == STORE_OK && !NODE_MUTANT(installs_lack_receipts))

@@ -11,7 +11,7 @@
 #include "base/codec/row_key.h"
 #include "base/util/version.h"
 
-enum { IDENTITY_SIZE = 16 };
+enum { IDENTITY_SIZE = 16, INSTALLED_SIZE = 9 };
 
 /* The keys of the M rows, each with the kind byte M. */
 static const struct bytes applied_key = {(const uint8_t *)"Mapplied", 8};
@@ -46,6 +46,7 @@ struct store_meta meta_to_store_meta(const struct meta *meta)
                                .applied_term = meta->term,
                                .stamp_us = meta->stamp_us,
                                .installed_index = meta->installed,
+                               .is_clone = meta->is_clone,
                                .members = buf_bytes(&meta->members),
                                .lineage = buf_bytes(&meta->lineage)};
 }
@@ -71,10 +72,11 @@ void meta_put_position(struct kv *kv, struct kv_batch *batch, const struct meta 
     buf_free(&applied);
 }
 
-void meta_put_installed(struct kv *kv, struct kv_batch *batch, uint64_t index)
+void meta_put_installed(struct kv *kv, struct kv_batch *batch, const struct meta *meta)
 {
-    uint8_t value[sizeof(uint64_t)];
-    put_le64(value, index);
+    uint8_t value[INSTALLED_SIZE];
+    put_le64(value, meta->installed);
+    value[8] = meta->is_clone;
     kv->ops->batch_put(batch, installed_key, bytes_of(value, sizeof(value)));
 }
 
@@ -129,7 +131,9 @@ static enum store_err read_installed_row(struct kv *kv, struct meta *out, struct
     struct buf value = {0};
     bool found = false;
     enum kv_err err = kv->ops->get(kv, NULL, installed_key, &value, &found, error);
-    out->installed = err == KV_OK && found && value.size == 8 ? get_le64(value.data) : 0;
+    bool is_valid = err == KV_OK && found && value.size == INSTALLED_SIZE;
+    out->installed = is_valid ? get_le64(value.data) : 0;
+    out->is_clone = is_valid && value.data[8] != 0;
     buf_free(&value);
     return err == KV_OK ? STORE_OK : store_err_from_kv(err);
 }

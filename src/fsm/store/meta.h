@@ -14,6 +14,7 @@ struct meta {
     uint64_t stamp_us;
     /* Index of the snapshot that created this generation; 0: it was not created by an install. */
     uint64_t installed;
+    bool is_clone;
     struct buf members, lineage;
 };
 
@@ -32,7 +33,7 @@ bool meta_is_reserved_key(struct bytes key);
 
 /* These functions add M rows to a batch. */
 void meta_put_position(struct kv *kv, struct kv_batch *batch, const struct meta *meta);
-void meta_put_installed(struct kv *kv, struct kv_batch *batch, uint64_t index);
+void meta_put_installed(struct kv *kv, struct kv_batch *batch, const struct meta *meta);
 void meta_put_identity(struct kv *kv, struct kv_batch *batch, const struct meta_identity *identity);
 
 /* Reads the M rows of a database. Returns STORE_LOST if a row is missing or has a wrong size, and

@@ -18,6 +18,21 @@ bool store_pending_split(const struct store *store, struct pending_split *out)
     return pending_split_decode(buf_bytes(&store->split.pending), out);
 }
 
+void store_hold_split_at(struct store *store, uint64_t index)
+{
+    struct pending_split split;
+    if (!store_pending_split(store, &split) || split.index != index)
+        return;
+    store->held_index = index;
+    store->held_child = split.child;
+}
+
+uint32_t store_held_child(const struct store *store)
+{
+    ASSERT(store_holds_split(store));
+    return store->held_child;
+}
+
 bool store_holds_split(const struct store *store)
 {
     return store->held_index != 0 && store->phase != STORE_PHASE_FAILED;

@@ -88,12 +88,6 @@ void split_state_apply(struct split_state *state, const struct entry *entry)
     }
 }
 
-bool split_state_is_at(const struct split_state *state, uint64_t index)
-{
-    struct pending_split split;
-    return pending_split_decode(buf_bytes(&state->pending), &split) && split.index == index;
-}
-
 static struct bytes find_table_at(const struct split_state *state, uint64_t index)
 {
     for (struct fields changes = fields_of(buf_bytes(&state->replaced)); changes.rest.size > 0;) {
@@ -105,10 +99,7 @@ static struct bytes find_table_at(const struct split_state *state, uint64_t inde
     return buf_bytes(&state->slots);
 }
 
-struct own_slots split_state_slots_at(const struct split_state *state, uint64_t index,
-                                      struct buf *table)
+struct own_slots split_state_slots_at(const struct split_state *state, uint64_t index)
 {
-    struct bytes found = find_table_at(state, index);
-    buf_append(table, found);
-    return own_slots_of_table(state, found);
+    return own_slots_of_table(state, find_table_at(state, index));
 }

@@ -36,10 +36,5 @@ bool split_state_refuses_row(const struct row *row, uint32_t shard);
 /* Applies the changes of both rows. O(rows of the entry). */
 void split_state_apply(struct split_state *state, const struct entry *entry);
 
-/* Returns whether `M split` exists, and names this index as that of the split entry. */
-bool split_state_is_at(const struct split_state *state, uint64_t index);
-
-/* Appends the value that `M slots` had at this index, and returns the own slots of that time.
- * REQUIRES: no later entry is frozen or flushed. */
-struct own_slots split_state_slots_at(const struct split_state *state, uint64_t index,
-                                      struct buf *table);
+/* Returns the own slots at this index. REQUIRES: no later entry is frozen or flushed. */
+struct own_slots split_state_slots_at(const struct split_state *state, uint64_t index);

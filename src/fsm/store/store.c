@@ -245,8 +245,7 @@ enum store_err store_open(struct store **out, const struct store_options *option
     }
     ASSERT(store->kv != NULL && store->generation[0] != 0);
     meta_copy(&store->applied, &store->flushed);
-    if (split_state_is_at(&store->split, store->applied.index))
-        store->held_index = store->applied.index;
+    store_hold_split_at(store, store->applied.index);
     store->sweep_pending = true; /* an earlier process may have left G rows */
     store->has_closed_tables =
         store->kv->ops->open_tables != NULL && store->kv->ops->size(store->kv) > FEW_TABLES_SIZE;
@@ -349,8 +348,8 @@ static bool has_only_protocol_rows(const struct entry *entry)
 static void apply_split_rows(struct store *store, const struct entry *entry)
 {
     split_state_apply(&store->split, entry);
-    if (rows_are_split(entry_rows(entry)) && split_state_is_at(&store->split, entry->index))
-        store->held_index = entry->index;
+    if (rows_are_split(entry_rows(entry)))
+        store_hold_split_at(store, entry->index);
 }
 
 static void apply_rows(struct store *store, struct entry *entry)
@@ -418,6 +417,8 @@ static enum store_found find_in_buffer(struct row_buffer *buffer, struct bytes k
 enum store_found store_find_buffered_row(const struct store *store, struct bytes key,
                                          struct bytes *value)
 {
+    if (own_slots_is_foreign(&store->split.own, key))
+        return STORE_DELETED;
     enum store_found found = find_in_buffer(store->active, key, value);
     return found != STORE_UNKNOWN ? found : find_in_buffer(store->frozen.buffer, key, value);
 }

@@ -61,6 +61,7 @@ struct store_meta {
     uint64_t applied_term;
     uint64_t stamp_us;        /* time of the last ROWS entry (L10) */
     uint64_t installed_index; /* index of the snapshot that created this generation; 0: none */
+    bool is_clone; /* That snapshot was a clone, so the shard has no entries up to its index. */
     /* Payload of the last MEMBERS entry; valid until the next store_apply or store_flush_end. */
     struct bytes members;
     struct bytes lineage; /* base/codec/lineage.h; valid as long as `members` */
@@ -150,7 +151,8 @@ enum store_found {
     STORE_DELETED,
 };
 /* Finds the newest buffered row of a key. `value` is valid until the next store_apply or
- * store_flush_end. */
+ * store_flush_end. A foreign row counts as deleted, because a background job may remember its key
+ * from before the split (L14). */
 enum store_found store_find_buffered_row(const struct store *store, struct bytes key,
                                          struct bytes *value);
 
@@ -173,7 +175,7 @@ uint64_t store_take_new_expiry_ms(struct store *store);
 /* --- splits (base/codec/split_rows.h) ------------------------------------------------------- */
 
 /* Returns the applied value of `M slots`, or empty bytes if the row does not exist. The K rows and
- * T rows of the slots of other shards are *foreign*, and reads of ranges skip them. The bytes are
+ * T rows of the slots of other shards are *foreign*, and no read returns them. The bytes are
  * valid until the next store_apply or store_import_adopt. */
 struct bytes store_slot_table(const struct store *store);
 /* Returns false unless the applied rows have `M split`. out->child_rows is valid as long as the
@@ -185,6 +187,7 @@ MUST_USE bool store_pending_split(const struct store *store, struct pending_spli
  * restart finds the same rows, and can repeat the clone (store_import_clone). Later entries stay in
  * the row buffer. store_release_split, an adopted import and the loss of the rows end the hold. */
 bool store_holds_split(const struct store *store);
+uint32_t store_held_child(const struct store *store); /* REQUIRES: store_holds_split */
 /* True while the store holds a split, and LevelDB has the rows up to the split entry. */
 bool store_has_flushed_split(const struct store *store);
 /* True if, in addition, LevelDB is open. Always false for a database without kv_ops.clone. */

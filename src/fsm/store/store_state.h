@@ -180,6 +180,7 @@ struct store {
 
     struct split_state split; /* of all applied entries */
     uint64_t held_index;      /* of the split entry that the store holds (split.c); 0: none */
+    uint32_t held_child;      /* of that split; `M split` may be deleted before the release */
     uint32_t clone_count;     /* the users that are jobs of store_import_clone */
 
     struct memtable_estimate memtable;
@@ -269,3 +270,6 @@ MUST_USE bool store_vacuum_is_stalled_by_exports(struct store *store);
  * result. */
 MUST_USE bool store_vacuum_prepare_step(struct store *store);
 void store_vacuum_finish_step(struct store *store, enum store_err err);
+
+/* Begins the hold if the applied `M split` is that of this entry (split.c). */
+void store_hold_split_at(struct store *store, uint64_t index);

@@ -16,8 +16,7 @@ struct store_view {
     struct store_export export; /* holds the LevelDB snapshot, and has the error */
     uint64_t index;
     uint32_t shard;
-    struct own_slots slots; /* at `index` */
-    struct buf slot_table;
+    struct own_slots slots;                      /* at `index` */
     struct row_buffer *buffers[BUFFERED_LAYERS]; /* keep the entries; each may be NULL */
     /* The first entries of buffers[NEWEST], whose own array and tree still change on the loop. */
     struct entry **entries;
@@ -305,7 +304,7 @@ struct store_view *store_view_new(struct store *store, uint64_t time_us)
     list_init(&view->cursors);
     copy_entries(view, time_us);
     view->shard = store->identity.shard;
-    view->slots = split_state_slots_at(&store->split, view->index, &view->slot_table);
+    view->slots = split_state_slots_at(&store->split, view->index);
     view->buffers[NEWEST] = view->entry_count > 0 ? store->active : NULL;
     view->buffers[FROZEN] = NODE_MUTANT(cuts_lack_frozen_rows) ? NULL : store->frozen.buffer;
     view->frozen = view->buffers[FROZEN] == NULL ? NULL : row_buffer_index(view->buffers[FROZEN]);
@@ -329,7 +328,6 @@ void store_view_free(struct store_view *view)
         if (view->buffers[i] != NULL)
             store_release_buffer(view->store, view->buffers[i]);
     }
-    buf_free(&view->slot_table);
     buf_free(&view->error);
     mem_free(view);
 }
@@ -342,11 +340,6 @@ uint64_t store_view_index(const struct store_view *view)
 struct row_source *store_view_source(struct store_view *view)
 {
     return &view->source;
-}
-
-struct bytes store_view_slot_table(const struct store_view *view)
-{
-    return buf_bytes(&view->slot_table);
 }
 
 const char *store_view_error(struct store_view *view)

@@ -35,9 +35,6 @@ void store_view_free(struct store_view *view);
 /* The view contains exactly the entries up to this log index. Any thread may call this. */
 uint64_t store_view_index(const struct store_view *view);
 struct row_source *store_view_source(struct store_view *view);
-/* Returns the value of `M slots` at store_view_index, or empty bytes if the row did not exist. The
- * bytes are valid as long as the view. Any thread may call this. */
-struct bytes store_view_slot_table(const struct store_view *view);
 
 /* Returns why the view was aborted or a read has failed, or NULL. REQUIRES: no job is in
  * progress. */

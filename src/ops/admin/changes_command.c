@@ -12,6 +12,7 @@
 #include "ops/archive/stream.h"
 #include "ops/cluster/cluster_state.h"
 #include "ops/cut/watermarks.h"
+#include "raft/group/split.h"
 #include "server/access/denials.h"
 #include "server/request/finish.h"
 #include "server/session/session.h"
@@ -35,9 +36,6 @@ enum {
 #define GAP                                                                                        \
     "GAP This node does not have all changes after this position. Another node may have them; "    \
     "otherwise begin again with a copy of the data"
-#define SPLIT                                                                                      \
-    "GAP A shard was split, and the stream cannot continue across a split. Begin again with a "    \
-    "copy of the data"
 #define NO_ROWS                                                                                    \
     "GAP This node has lost its rows, and gets no changes until it has received a snapshot. Use "  \
     "another node"
@@ -107,7 +105,7 @@ static void add_changes(struct changes_wait *wait, uint64_t time_us, const struc
 static bool has_lost_rows(const struct cluster_state *cluster)
 {
     REPLICAS_FOR_EACH(cluster->replicas, id) {
-        if (shard_has_lost_rows(cluster_shard(cluster, id)))
+        if (shard_needs_rows_of_others(cluster->replicas, id))
             return true;
     }
     return false;
@@ -130,8 +128,7 @@ static bool read_changes(struct changes_wait *wait)
         if (status == ARCHIVE_LOADING || status == ARCHIVE_END)
             return wait->count > 0 || (!wait->blocks && !archive_stream_is_delayed(wait->stream));
         if (status != ARCHIVE_OK) {
-            const char *gap = archive_stream_precedes_split(wait->stream) ? SPLIT : GAP;
-            wait->error = wait->count > 0 ? NULL : status == ARCHIVE_GAP ? gap : LOST;
+            wait->error = wait->count > 0 ? NULL : status == ARCHIVE_GAP ? GAP : LOST;
             break;
         }
         for (uint32_t i = 0; i < step.count; i++)

@@ -7,9 +7,14 @@
  * Only a leader can change members and leaders, so any other node forwards these commands. */
 #include "ops/admin/raft_changes.h"
 
+#include "exec/catalog/changes.h"
+#include "exec/catalog/following.h"
+#include "exec/catalog/owner.h"
+#include "exec/exec.h"
 #include "ops/admin/internal.h"
 #include "raft/membership/cluster_list.h"
 #include "server/access/stale_users.h"
+#include "server/request/catalog_wait.h"
 #include "server/request/forwarding.h"
 #include "server/request/requests.h"
 
@@ -265,4 +270,47 @@ void raft_transfer_command(struct call *c)
     }
     if (raft_parse_shard(cluster, c, 2, &shard) && raft_runs_here(cluster, c, shard))
         reply_transfer(cluster, c, shard, to, begin_leadership_transfer(cluster, shard, to));
+}
+
+/* Returns why no shard can split now, or NULL. */
+static const char *find_obstacle_to_split(const struct cluster_state *cluster)
+{
+    if (cluster->config->memory_only)
+        return "ERR A shard cannot split with memory-only";
+    if (cluster->replicas->shard_count == SLOT_TABLE_SHARDS_MAX)
+        return "ERR The cluster has the highest number of shards";
+    if (following_is_on(&cluster->exec->shards[0]))
+        return "ERR A shard cannot split during an import (REPLICAOF)";
+    return NULL;
+}
+
+/* RAFT SPLIT shard [slot]. The reply confirms the order, which the leader of the shard executes. */
+void raft_split_command(struct call *c)
+{
+    const struct cluster_state *cluster = admin_cluster_of(c);
+    struct split_order order = {.child = cluster->replicas->shard_count};
+    if (!raft_check_argument_count(c, 4) || !raft_parse_shard(cluster, c, 2, &order.parent) ||
+        !catalog_wait_may_change_cluster(c, "RAFT SPLIT"))
+        return;
+    struct slot_range slots = slot_map_range(cluster->slot_map, order.parent);
+    const char *obstacle = slots.first == slots.last ? "ERR The shard has only one slot"
+                                                     : find_obstacle_to_split(cluster);
+    int64_t slot = (slots.first + slots.last + 1) / 2;
+    if (obstacle != NULL) {
+        reply_error(&c->reply, "%s", obstacle);
+        return;
+    }
+    if (c->argc == 4 &&
+        !call_parse_int_range(c, 3, slots.first + 1, slots.last, &slot,
+                              "ERR The slot must be one of the shard, except its first"))
+        return;
+    order.slot = (uint16_t)slot;
+    struct buf argument = {0};
+    struct catalog_author author = catalog_wait_get_author(c, "raft");
+    split_order_append(&argument, order);
+    struct catalog_write *write = catalog_writer_submit(
+        catalog_owner_writer(exec_catalog_owner(cluster->exec)), CATALOG_CHANGE_SPLIT,
+        bytes_of(NULL, 0), buf_bytes(&argument), &author);
+    buf_free(&argument);
+    catalog_wait_for_write(c, write, (struct write_wait_options){.skips_late_nodes = true});
 }

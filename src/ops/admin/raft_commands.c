@@ -156,6 +156,18 @@ static const struct command raft_subcommands[] = {
         .syntax = "[shard:integer]",
     },
     {
+        .name = "split",
+        .summary = "Gives the upper slots of a shard to a new one. Experimental.",
+        .complexity = "O(N) in the background, where N is the number of keys of the shard",
+        .since = "7.2.0",
+        .group = GROUP_CLUSTER,
+        .arity = -3,
+        .flags = CHANGE | CMD_PROTECTED,
+        .runs = RUN_LOCAL,
+        .function = raft_split_command,
+        .syntax = "shard:integer [slot:integer]",
+    },
+    {
         .name = "transfer",
         .summary = "Transfers the leadership of one shard, or of all, to another node.",
         .complexity = "O(N) where N is the number of shards",

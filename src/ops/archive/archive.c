@@ -78,8 +78,6 @@ struct archive *archive_open(const struct archive_options *options)
 void archive_add_shard(struct archive *archive, uint32_t shard)
 {
     archive->shards[shard].shard = replicas_get(archive->options.replicas, shard);
-    archive_free_parked_streams(archive, UINT64_MAX);
-    archive->progress++; /* The waiting streams must notice that they have ended. */
 }
 
 void archive_close(struct archive *archive)

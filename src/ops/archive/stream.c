@@ -11,6 +11,11 @@
  * entry again, until its time has come. */
 enum { PARKED_MAX = 32, PARKED_SIZE_MAX = 32 << 20 };
 
+struct stream_source {
+    struct archive_reader *reader;
+    struct entry *next; /* only during archive_stream_next; NULL: none is available */
+};
+
 struct archive_stream {
     struct archive *archive;
     uint64_t position_us;
@@ -19,11 +24,8 @@ struct archive_stream {
     uint64_t parked_us;         /* in microseconds since boot */
     struct archive_item *items; /* the last step, with a reference to each entry */
     uint32_t item_count;
-    uint32_t shard_count; /* at the beginning */
-    struct stream_source {
-        struct archive_reader *reader;
-        struct entry *next; /* only during archive_stream_next; NULL: none is available */
-    } sources[];
+    uint32_t shard_count;
+    struct stream_source *sources;
 };
 
 static struct archive_stream *take_parked_stream(struct archive *archive, uint64_t position_us)
@@ -42,18 +44,28 @@ static struct archive_stream *take_parked_stream(struct archive *archive, uint64
 
 struct archive_stream *archive_stream_new(struct archive *archive, uint64_t after_us)
 {
-    uint32_t count = archive->options.replicas->shard_count;
     struct archive_stream *stream = take_parked_stream(archive, after_us);
     if (stream != NULL)
         return stream;
-    stream = mem_zero(sizeof(*stream) + count * sizeof(struct stream_source));
+    stream = mem_zero(sizeof(*stream));
     stream->archive = archive;
-    stream->shard_count = count;
     stream->position_us = after_us;
-    stream->items = mem_alloc(count * sizeof(*stream->items));
-    for (uint32_t id = 0; id < count; id++)
-        stream->sources[id].reader = archive_reader_after_time(archive, id, after_us);
     return stream;
+}
+
+/* The entries of a child are later than its split entry, and this node gains the child when it
+ * applies that entry. So the stream has passed none of them. */
+static void add_missing_sources(struct archive_stream *stream)
+{
+    uint32_t count = stream->archive->options.replicas->shard_count;
+    if (count == stream->shard_count)
+        return;
+    stream->items = mem_realloc(stream->items, count * sizeof(*stream->items));
+    stream->sources = mem_realloc(stream->sources, count * sizeof(*stream->sources));
+    for (uint32_t id = stream->shard_count; id < count; id++)
+        stream->sources[id].reader =
+            archive_reader_after_time(stream->archive, id, stream->position_us);
+    stream->shard_count = count;
 }
 
 static void release_step(struct archive_stream *stream)
@@ -71,6 +83,7 @@ void archive_stream_free(struct archive_stream *stream)
     for (uint32_t id = 0; id < stream->shard_count; id++)
         archive_reader_free(stream->sources[id].reader);
     mem_free(stream->items);
+    mem_free(stream->sources);
     mem_free(stream);
 }
 
@@ -108,7 +121,7 @@ void archive_stream_park(struct archive_stream *stream)
     bool is_in_files = false;
     for (uint32_t id = 0; id < stream->shard_count; id++)
         is_in_files |= archive_reader_is_in_files(stream->sources[id].reader);
-    if (!is_in_files || archive_stream_precedes_split(stream)) {
+    if (!is_in_files) {
         archive_stream_free(stream);
         return;
     }
@@ -117,11 +130,6 @@ void archive_stream_park(struct archive_stream *stream)
     list_push_back(&archive->parked, &stream->link);
     archive->parked_count++;
     archive_free_parked_streams(archive, 0);
-}
-
-bool archive_stream_precedes_split(const struct archive_stream *stream)
-{
-    return stream->shard_count != stream->archive->options.replicas->shard_count;
 }
 
 bool archive_stream_is_delayed(const struct archive_stream *stream)
@@ -217,8 +225,7 @@ static bool are_all_shards_readable(const struct archive *archive)
 enum archive_status archive_stream_next(struct archive_stream *stream, struct archive_step *step)
 {
     release_step(stream);
-    if (archive_stream_precedes_split(stream))
-        return ARCHIVE_GAP;
+    add_missing_sources(stream);
     stream->is_delayed = !are_all_shards_readable(stream->archive);
     if (stream->is_delayed)
         return ARCHIVE_END;

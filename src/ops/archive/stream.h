@@ -34,10 +34,6 @@ MUST_USE enum archive_status archive_stream_next(struct archive_stream *stream,
  * A new stream from this position continues this one. */
 uint64_t archive_stream_position(const struct archive_stream *stream);
 
-/* Returns whether this node has gained a shard since the stream began. The stream has no reader for
- * that shard, so archive_stream_next then returns ARCHIVE_GAP. */
-bool archive_stream_precedes_split(const struct archive_stream *stream);
-
 /* After ARCHIVE_LOADING or ARCHIVE_END: returns whether this node has applied further changes, for
  * which the stream waits until a file is read, a watermark has moved, or a shard is readable. */
 bool archive_stream_is_delayed(const struct archive_stream *stream);

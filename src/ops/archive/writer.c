@@ -231,6 +231,8 @@ static void skip_gap(struct archive *archive, uint32_t id)
     /* A snapshot that replaces lost rows may end at the log start, whose time was not known. */
     if (start == as->synced_index && shard_log_start_time_us(as->shard) > as->synced_us)
         as->synced_us = shard_log_start_time_us(as->shard);
+    if (start > as->synced_index && shard_log_start_time_us(as->shard) == 0)
+        begin_at_log_start(as); /* The child of a split has no earlier entries. */
     if (start <= as->synced_index)
         return;
     archive->counters.gaps++;

@@ -4,6 +4,7 @@
 #include "base/util/endian.h"
 #include "base/util/number.h"
 #include "ops/dataset/dataset.h"
+#include "router/slots/slot_map.h"
 
 /* A kind that is not listed describes what the old cluster was doing: a pause, the readers of its
  * archive, its last backup, or the master that it followed. A restored cluster that followed this

@@ -16,10 +16,10 @@
  * is final: later calls do nothing and return false, and bulk_loader_error has its text. */
 #pragma once
 
+#include "base/codec/split_rows.h"
 #include "data/value/value.h"
 #include "fsm/leveldb/kv.h"
 #include "raft/membership/identity.h"
-#include "router/slots/slot_map.h"
 
 struct bulk_loader;
 

@@ -4,6 +4,7 @@
 
 #include "ops/bulkload/bulk_loader.h"
 #include "ops/bulkload/sorter.h"
+#include "router/slots/slot_map.h"
 
 enum {
     BULK_LOADER_SHARD_SIZE = 2,

@@ -8,6 +8,7 @@
 
 #include "exec/state/counters.h"
 #include "ops/cluster/cluster_metrics.h"
+#include "raft/group/split.h"
 #include "raft/membership/upgrade.h"
 #include "router/forward/origin.h"
 
@@ -269,14 +270,16 @@ static const struct metric shard_rows[] = {
      "Raft messages that no correct member sends."},
     {"writes", METRIC_TEXT, UNIT_NONE, AT(writes), "Whether writes make progress: ok or stalled."},
     {"rows", METRIC_TEXT, UNIT_NONE, AT(rows),
-     "The state of the rows on this node: whole, damaged, lost or refilling."},
+     "The state of the rows on this node: whole, damaged, lost, refilling or cloning."},
     {"data_size", METRIC_GAUGE, UNIT_BYTES, AT(data_size), "Size of the keys and values."},
     {0},
 };
 #undef AT
 
-static const char *rows_state_name(const struct shard *shard)
+static const char *rows_state_name(const struct replicas *replicas, const struct shard *shard)
 {
+    if (shard_awaits_clone(replicas, shard_id(shard)))
+        return "cloning";
     if (shard_has_lost_rows(shard))
         return "lost";
     if (shard_has_lost_memory(shard))
@@ -292,7 +295,7 @@ static void collect_shards(void *context, struct metric_output *out)
         struct shard_values values = {
             .status = shard_status(shard),
             .writes = health_find_stall(cluster->health, id).reason != NULL ? "stalled" : "ok",
-            .rows = rows_state_name(shard),
+            .rows = rows_state_name(cluster->replicas, shard),
             .leader = shard_leader(shard),
             .data_size = counters_shard_data_size(cluster->exec, id),
             .has_lease = shard_has_lease(shard, cluster->now->boot_us),

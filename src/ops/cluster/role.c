@@ -22,6 +22,7 @@
 #include "base/codec/upstream.h"
 #include "exec/catalog/upstream_entries.h"
 #include "exec/state/leader.h"
+#include "raft/group/split.h"
 
 enum { CUT_OFF_US = 5000000 }; /* as long as a node without a leader remains a master */
 
@@ -191,7 +192,7 @@ static void describe_replica(const struct cluster_state *cluster, struct replica
     out->is_replica = true;
     REPLICAS_FOR_EACH(cluster->replicas, id) {
         out->offset += shard_applied_index(cluster_shard(cluster, id));
-        out->is_installing |= shard_has_lost_rows(cluster_shard(cluster, id));
+        out->is_installing |= shard_needs_rows_of_others(cluster->replicas, id);
     }
     if (leader == NULL)
         return;

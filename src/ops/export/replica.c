@@ -465,9 +465,7 @@ static void stream(struct replica *replica)
         log_field_ttl(replica);
     while (replica->logged_risk_count < replica->feed.risk_count)
         log_risk(replica, &replica->feed.risks[replica->logged_risk_count++]);
-    if (status == ARCHIVE_GAP && archive_stream_precedes_split(replica->feed.stream))
-        disconnect(replica, LOG_LEVEL_WARNING, "a shard was split");
-    else if (status == ARCHIVE_GAP || status == ARCHIVE_STREAM_WAS_OFF)
+    if (status == ARCHIVE_GAP || status == ARCHIVE_STREAM_WAS_OFF)
         disconnect(replica, LOG_LEVEL_WARNING,
                    "the archive of this node lacks its next changes (archive-max-size)");
 }

@@ -6,6 +6,8 @@
 #include "base/os/random.h"
 #include "base/util/mem.h"
 #include "base/util/steps.h"
+#include "data/keyspace/catalog.h"
+#include "fsm/store/import.h"
 #include "ops/dataset/settle.h"
 #include "ops/repair/files.h"
 #include "ops/repair/recover_internal.h"
@@ -42,28 +44,9 @@ static bool flush_rows(struct run *run, struct store *store)
     return is_ok;
 }
 
-static bool apply_entries(struct run *run, uint32_t id, struct store *store)
-{
-    const struct recover_shard *shard = &run->plan->shards[id];
-    if (store_applied(store).applied_index != shard->applied_index) {
-        buf_printf(run->error, "shard %u: the rows have changed since they were read", id);
-        return false;
-    }
-    for (uint64_t index = shard->applied_index + 1; index <= shard->last.index; index++) {
-        struct entry *entry = recover_entry(run->plan, id, index);
-        store_release_split(store); /* A recovery clones nothing. */
-        store_apply(store, entry);
-        run->done_size += entry->size;
-        bool is_due = index == shard->last.index || store_buffered_bytes(store) >= FLUSH_SIZE;
-        if (is_due && !flush_rows(run, store))
-            return false;
-    }
-    return true;
-}
-
-/* Flushes the entries of the plan. Opening the store also makes durable what a killed process has
- * left in the page cache. */
-static bool complete_rows(struct run *run, uint32_t id)
+/* Returns NULL on failure. Opening the store also makes durable what a killed process has left in
+ * the page cache. */
+static struct store *open_store(struct run *run, uint32_t id, bool may_lack_rows)
 {
     const struct recover_plan *plan = run->plan;
     char *dir = recover_shard_dir(run->options->dir, id);
@@ -74,14 +57,79 @@ static bool complete_rows(struct run *run, uint32_t id)
         .env = run->options->kv,
         .identity = plan->shards[id].is_converted ? plan->next.cluster_id : plan->old.cluster_id,
         .shard = id,
+        .takes_lost = may_lack_rows,
+        .members = buf_bytes(&run->members),
     };
-    bool is_ok = store_open(&store, &options, run->error) == STORE_OK;
-    if (is_ok) {
+    if (store_open(&store, &options, run->error) == STORE_OK || store != NULL)
         buf_clear(run->error);
-        is_ok = apply_entries(run, id, store);
-    }
-    store_free(store);
     mem_free(dir);
+    return store;
+}
+
+static bool run_import_job(struct run *run, struct store *store, struct store_import *import)
+{
+    import->job.run(&import->job);
+    bool is_ok = store_import_end_job(store, import) == STORE_OK;
+    if (!is_ok)
+        buf_append(run->error, buf_bytes(&import->error));
+    return is_ok;
+}
+
+static bool clone_rows(struct run *run, struct store *parent, uint32_t id)
+{
+    struct store *child = open_store(run, id, true);
+    struct store_import import = {0};
+    struct store_meta position = store_flushed(parent);
+    if (child == NULL)
+        return false;
+    store_import_clone(child, &import, parent, catalog_child_keeps);
+    bool is_ok = run_import_job(run, child, &import) &&
+                 store_import_finish(child, &import, &position) &&
+                 run_import_job(run, child, &import);
+    store_import_fini(&import);
+    store_free(child);
+    return is_ok;
+}
+
+static bool complete_split(struct run *run, struct store *store)
+{
+    if (!store_holds_split(store))
+        return true;
+    uint32_t child = store_held_child(store);
+    if (!store_has_flushed_split(store) && !flush_rows(run, store))
+        return false;
+    if (run->plan->shards[child].needs_clone && !clone_rows(run, store, child))
+        return false;
+    store_release_split(store);
+    return true;
+}
+
+static bool apply_entries(struct run *run, uint32_t id, struct store *store)
+{
+    const struct recover_shard *shard = &run->plan->shards[id];
+    if (store_applied(store).applied_index != shard->applied_index) {
+        buf_printf(run->error, "shard %u: the rows have changed since they were read", id);
+        return false;
+    }
+    for (uint64_t index = shard->applied_index + 1; index <= shard->last.index; index++) {
+        struct entry *entry = recover_entry(run->plan, id, index);
+        if (!complete_split(run, store))
+            return false;
+        store_apply(store, entry);
+        run->done_size += entry->size;
+        bool is_due = index == shard->last.index || store_buffered_bytes(store) >= FLUSH_SIZE;
+        if (is_due && !flush_rows(run, store))
+            return false;
+    }
+    return complete_split(run, store);
+}
+
+/* Flushes the entries of the plan. */
+static bool complete_rows(struct run *run, uint32_t id)
+{
+    struct store *store = open_store(run, id, false);
+    bool is_ok = store != NULL && apply_entries(run, id, store);
+    store_free(store);
     return is_ok;
 }
 
@@ -97,7 +145,7 @@ static bool end_prepared_participants(struct run *run, struct kv *kv, struct buf
     struct stored_rows stored;
     stored_rows_init(&stored, kv);
     const char *error =
-        run->plan->old.shards == 1 ? NULL : settle_append_rows(&stored.source, outcomes, rows);
+        run->plan->shard_count == 1 ? NULL : settle_append_rows(&stored.source, outcomes, rows);
     if (error != NULL)
         buf_append_string(run->error, error);
     stored_rows_fini(&stored);
@@ -168,15 +216,15 @@ static bool delete_decisions(struct run *run, uint32_t id)
 static bool convert_shards(struct run *run)
 {
     const struct recover_plan *plan = run->plan;
-    for (uint32_t id = 0; id < plan->old.shards; id++) {
+    for (uint32_t id = 0; id < plan->shard_count; id++) {
         for (uint64_t at = plan->shards[id].applied_index; at < plan->shards[id].last.index; at++)
             run->total_size += recover_entry(plan, id, at + 1)->size;
     }
-    for (uint32_t id = 0; id < plan->old.shards; id++) {
+    for (uint32_t id = 0; id < plan->shard_count; id++) {
         if (!complete_rows(run, id) || !convert_rows(run, id))
             return false;
     }
-    for (uint32_t id = 0; id < plan->old.shards && plan->old.shards > 1; id++) {
+    for (uint32_t id = 0; id < plan->shard_count && plan->shard_count > 1; id++) {
         if (!delete_decisions(run, id))
             return false;
     }
@@ -209,7 +257,7 @@ static bool write_log(struct run *run, const char *dir)
 {
     const struct recover_plan *plan = run->plan;
     struct wal_options options = {.dir = dir,
-                                  .group_count = (uint32_t)plan->old.shards,
+                                  .group_count = plan->shard_count,
                                   .segment_size = SEGMENT_SIZE,
                                   .store_id = plan->next.store_id};
     struct wal_position *starts = mem_alloc(options.group_count * sizeof(*starts));

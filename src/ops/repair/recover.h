@@ -4,7 +4,8 @@
  *
  *   1. write the new identity to quoin.id.recovering       from here on, no server starts
  *   2. for each shard: flush the entries to LevelDB, then write the new cluster id and members
- *      in one batch with the end of its prepared participants (txn_survey.h)
+ *      in one batch with the end of its prepared participants (txn_survey.h); at a split entry,
+ *      first clone the rows for a child that has none
  *   3. delete the D rows, whose ids and positions mean nothing in the new cluster
  *   4. replace the log by an empty one that begins after the rows
  *   5. rename quoin.id.recovering to quoin.id
@@ -30,6 +31,7 @@ struct recover_shard {
     uint64_t stamp_us;        /* the time of the last write that is kept; 0: there is none */
     bool is_converted;        /* an interrupted run has given the rows the new cluster id */
     struct members members;   /* the newest member list */
+    bool needs_clone;         /* It is the child of a split, and only its parent has its rows. */
 };
 
 struct recover_plan {
@@ -40,8 +42,9 @@ struct recover_plan {
     /* Why a part of the log cannot be read; empty if it is intact. The entries before the damage
      * are kept. */
     struct buf log_damage;
-    struct recover_shard *shards; /* old.shards elements */
-    struct wal_recovery *log;     /* NULL: no entry can be read */
+    uint32_t shard_count; /* old.shards, and the children of splits */
+    struct recover_shard *shards;
+    struct wal_recovery *log; /* NULL: no entry can be read */
     struct txn_survey *transactions;
 };
 

@@ -3,6 +3,7 @@
 
 #include "base/codec/cluster_id.h"
 #include "base/codec/row_key.h"
+#include "base/codec/split_rows.h"
 #include "base/os/path.h"
 #include "base/util/mem.h"
 #include "base/util/prng.h"
@@ -14,6 +15,7 @@
 #include "raft/wal/format.h"
 #include "raft/wal/journal.h"
 #include "raft/wal/scan.h"
+#include "router/slots/slot_map.h"
 
 /* ---- the identities ---- */
 
@@ -44,7 +46,8 @@ static bool read_identities(const struct recover_options *options, struct recove
         buf_printf(error, "%s has no file " IDENTITY_FILE, options->dir);
     if (err != IDENTITY_OK || journal_report_presence(options->disk, options->dir, error))
         return false;
-    if (plan->old.cluster_id == 0 || plan->old.shards == 0 || plan->old.shards > WAL_GROUPS_MAX) {
+    if (plan->old.cluster_id == 0 || plan->old.shards == 0 ||
+        plan->old.shards > SLOT_TABLE_SHARDS_MAX) {
         buf_printf(error, "%s has no data: the node has not joined a cluster", options->dir);
         return false;
     }
@@ -206,36 +209,114 @@ bool recover_list_rows(struct kv *kv, uint8_t kind, enum row_op op, struct buf *
     return step == ROW_STEP_END;
 }
 
-static bool survey_rows(struct recover_plan *plan, uint32_t id, struct kv *kv, struct buf *error)
+/* ---- the rows and the log together ---- */
+
+/* What only the making of a plan needs of a shard. */
+struct finding {
+    bool is_installed;
+    struct slot_range slots; /* by its own rows and entries */
+    struct buf transaction_rows;
+    struct recover_shard clone; /* what its parent can give it; needs_clone is false: nothing */
+};
+
+struct planner {
+    const struct recover_options *options;
+    struct recover_plan *plan;
+    struct buf *error;
+    bool has_read_log;
+    struct slot_table table; /* the newest one that was found */
+    struct finding found[SLOT_TABLE_SHARDS_MAX];
+};
+
+static bool note_table(struct planner *planner, uint32_t id, struct bytes value)
 {
-    struct buf rows = {0};
+    struct slot_table table;
+    if (!slot_table_decode(value, &table) || id >= table.shard_count)
+        return false;
+    planner->found[id].slots = table.ranges[id];
+    if (table.shard_count > planner->table.shard_count)
+        planner->table = table;
+    return true;
+}
+
+/* The rows can be cloned if the last entry of the shard so far is this split entry. */
+static bool note_split(struct planner *planner, uint32_t id, struct bytes value)
+{
+    const struct recover_shard *parent = &planner->plan->shards[id];
+    struct pending_split split;
+    if (!pending_split_decode(value, &split) || split.child <= id ||
+        split.child >= planner->table.shard_count)
+        return false;
+    if (split.index != parent->last.index || parent->is_converted)
+        return true;
+    struct finding *child = &planner->found[split.child];
+    child->clone = *parent;
+    child->clone.applied_index = split.index;
+    child->clone.needs_clone = true;
+    child->slots = planner->table.ranges[split.child];
+    return true;
+}
+
+static bool read_rows_of_splits(struct planner *planner, uint32_t id, struct kv *kv,
+                                bool *has_table)
+{
+    struct buf table = {0}, split = {0};
+    bool has_split = false;
     bool is_ok =
-        plan->old.shards == 1 || (recover_list_rows(kv, ROW_KIND_DECISION, ROW_PUT, &rows, error) &&
-                                  recover_list_rows(kv, ROW_KIND_PREPARED, ROW_PUT, &rows, error));
-    txn_survey_add_rows(plan->transactions, id, 0, buf_bytes(&rows));
-    buf_free(&rows);
+        kv->ops->get(kv, NULL, SPLIT_SLOTS_KEY, &table, has_table, planner->error) == KV_OK &&
+        kv->ops->get(kv, NULL, SPLIT_PENDING_KEY, &split, &has_split, planner->error) == KV_OK &&
+        (!*has_table || note_table(planner, id, buf_bytes(&table))) &&
+        (!has_split || note_split(planner, id, buf_bytes(&split)));
+    buf_free(&table);
+    buf_free(&split);
     return is_ok;
 }
 
-static bool read_position(const struct recover_options *options, struct recover_plan *plan,
-                          uint32_t id, bool *is_installed, struct buf *error)
+static bool read_rows(struct planner *planner, uint32_t id, struct kv *kv, const struct meta *meta)
 {
-    struct recover_shard *shard = &plan->shards[id];
+    struct recover_shard *shard = &planner->plan->shards[id];
+    struct buf *rows = &planner->found[id].transaction_rows;
+    bool has_table = false;
+    shard->last = (struct wal_position){meta->index, meta->term};
+    shard->applied_index = meta->index;
+    shard->stamp_us = meta->stamp_us;
+    planner->found[id].is_installed = meta->installed == meta->index;
+    if (!members_decode(buf_bytes(&meta->members), &shard->members) ||
+        !read_rows_of_splits(planner, id, kv, &has_table))
+        return false;
+    return (planner->plan->old.shards == 1 && !has_table) ||
+           (recover_list_rows(kv, ROW_KIND_DECISION, ROW_PUT, rows, planner->error) &&
+            recover_list_rows(kv, ROW_KIND_PREPARED, ROW_PUT, rows, planner->error));
+}
+
+/* A child with a log has had rows of its own, so a clone would be too old. */
+static bool take_clone(struct planner *planner, uint32_t id)
+{
+    struct recover_plan *plan = planner->plan;
+    const struct recover_shard *clone = &planner->found[id].clone;
+    const struct wal_group_state *group =
+        plan->log == NULL ? NULL : wal_recovery_group(plan->log, id);
+    if (!clone->needs_clone ||
+        (group != NULL && group->base.index + group->entry_count > clone->last.index))
+        return false;
+    plan->shards[id] = *clone;
+    planner->found[id].is_installed = true;
+    buf_clear(planner->error);
+    return true;
+}
+
+static bool read_position(struct planner *planner, uint32_t id)
+{
+    struct recover_plan *plan = planner->plan;
     struct meta meta = {0};
-    struct kv *kv = recover_open_rows(options, plan, id, &meta, &shard->is_converted, error);
-    bool is_ok = kv != NULL && members_decode(buf_bytes(&meta.members), &shard->members) &&
-                 survey_rows(plan, id, kv, error);
-    shard->last = (struct wal_position){meta.index, meta.term};
-    shard->applied_index = meta.index;
-    shard->stamp_us = meta.stamp_us;
-    *is_installed = meta.installed == meta.index;
+    struct kv *kv = recover_open_rows(planner->options, plan, id, &meta,
+                                      &plan->shards[id].is_converted, planner->error);
+    bool is_ok = kv == NULL ? take_clone(planner, id) : read_rows(planner, id, kv, &meta);
     if (kv != NULL)
         kv->ops->close(kv);
     meta_free(&meta);
-    return is_ok || refuse_shard(id, "the rows cannot be read", error);
+    return is_ok || refuse_shard(id, "the rows cannot be read", planner->error);
 }
-
-/* ---- the rows and the log together ---- */
 
 static bool log_has(const struct wal_group_state *group, struct wal_position position)
 {
@@ -245,38 +326,52 @@ static bool log_has(const struct wal_group_state *group, struct wal_position pos
     return at < group->entry_count && group->entries[at]->term == position.term;
 }
 
-/* Adds the entries after the rows to the plan. Applying cannot fail, so they are checked here
- * (L11). */
-static bool add_entries(struct recover_plan *plan, uint32_t id, struct buf *error)
+static bool note_split_entry(struct planner *planner, uint32_t id, struct bytes rows)
 {
-    const struct wal_group_state *group = wal_recovery_group(plan->log, id);
-    struct recover_shard *shard = &plan->shards[id];
-    while (shard->last.index < group->base.index + group->entry_count) {
-        const struct entry *entry = recover_entry(plan, id, shard->last.index + 1);
-        struct bytes payload = bytes_of(entry->payload, entry->size);
-        if (entry->term < shard->last.term || !entry_is_valid(entry->kind, payload) ||
-            (entry->kind == ENTRY_MEMBERS && !members_decode(payload, &shard->members)))
-            return refuse_shard(id, "the log has an invalid entry", error);
-        if (entry->kind == ENTRY_ROWS)
-            shard->stamp_us = entry_stamp_us(entry);
-        shard->last = (struct wal_position){entry->index, entry->term};
+    struct bytes table = {0}, split = {0};
+    for (struct row row; rows_next(&rows, &row) == ROWS_OK;) {
+        if (bytes_equal(row.key, SPLIT_SLOTS_KEY))
+            table = row.value;
+        else if (bytes_equal(row.key, SPLIT_PENDING_KEY))
+            split = row.value;
     }
-    return true;
+    return note_table(planner, id, table) && note_split(planner, id, split);
 }
 
-static bool compare_with_log(struct recover_plan *plan, uint32_t id, bool is_installed,
-                             struct buf *error)
+/* Applying cannot fail, so the entry is checked here (L11). */
+static bool add_entry(struct planner *planner, uint32_t id, const struct entry *entry)
 {
+    struct recover_shard *shard = &planner->plan->shards[id];
+    struct bytes payload = bytes_of(entry->payload, entry->size);
+    if (entry->term < shard->last.term || !entry_is_valid(entry->kind, payload) ||
+        (entry->kind == ENTRY_MEMBERS && !members_decode(payload, &shard->members)))
+        return false;
+    shard->last = (struct wal_position){entry->index, entry->term};
+    if (entry->kind != ENTRY_ROWS)
+        return true;
+    shard->stamp_us = entry_stamp_us(entry);
+    return !rows_are_split(entry_rows(entry)) || note_split_entry(planner, id, entry_rows(entry));
+}
+
+/* Adds the entries after the rows to the plan. */
+static bool compare_with_log(struct planner *planner, uint32_t id)
+{
+    struct recover_plan *plan = planner->plan;
     const struct wal_group_state *group = wal_recovery_group(plan->log, id);
-    struct wal_position applied = plan->shards[id].last;
-    if (applied.index < group->flushed.index)
-        return refuse_shard(id, "rows are lost, because LevelDB is behind the log", error);
-    if (log_has(group, applied))
-        return add_entries(plan, id, error);
-    /* After a snapshot, the rows are newer than the whole log. An interrupted run may have flushed
-     * entries that were only in the page cache. */
-    if (!is_installed && !plan->is_resumed && plan->log_damage.size == 0)
-        buf_printf(&plan->log_damage, "the log of shard %u does not reach its rows", id);
+    const struct recover_shard *shard = &plan->shards[id];
+    if (shard->last.index < group->flushed.index)
+        return refuse_shard(id, "rows are lost, because LevelDB is behind the log", planner->error);
+    if (!log_has(group, shard->last)) {
+        /* After a snapshot, the rows are newer than the whole log. An interrupted run may have
+         * flushed entries that were only in the page cache. */
+        if (!planner->found[id].is_installed && !plan->is_resumed && plan->log_damage.size == 0)
+            buf_printf(&plan->log_damage, "the log of shard %u does not reach its rows", id);
+        return true;
+    }
+    while (shard->last.index < group->base.index + group->entry_count) {
+        if (!add_entry(planner, id, recover_entry(plan, id, shard->last.index + 1)))
+            return refuse_shard(id, "the log has an invalid entry", planner->error);
+    }
     return true;
 }
 
@@ -299,23 +394,42 @@ static void survey_log(struct recover_plan *plan, uint32_t id)
     txn_survey_set_shard(plan->transactions, id, unseen);
 }
 
-static bool plan_shards(const struct recover_options *options, struct recover_plan *plan,
-                        bool *is_installed, struct buf *error)
+static bool plan_shard(struct planner *planner, uint32_t id)
 {
-    bool needs_log = false;
-    for (uint32_t id = 0; id < plan->old.shards; id++) {
-        if (!read_position(options, plan, id, &is_installed[id], error))
-            return false;
-        needs_log |= !plan->shards[id].is_converted;
-    }
-    if (needs_log && !read_log(options, plan, error))
+    struct recover_plan *plan = planner->plan;
+    if (!read_position(planner, id))
         return false;
-    for (uint32_t id = 0; id < plan->old.shards; id++) {
-        if (plan->log != NULL && !plan->shards[id].is_converted &&
-            !compare_with_log(plan, id, is_installed[id], error))
+    if (!plan->shards[id].is_converted && !planner->has_read_log) {
+        planner->has_read_log = true;
+        if (!read_log(planner->options, plan, planner->error))
             return false;
-        if (plan->shards[id].last.index == 0)
-            return refuse_shard(id, "this node has none of its data", error);
+    }
+    if (plan->log != NULL && !plan->shards[id].is_converted && !compare_with_log(planner, id))
+        return false;
+    return plan->shards[id].last.index > 0 ||
+           refuse_shard(id, "this node has none of its data", planner->error);
+}
+
+/* A child has a higher id than its parent, so the table grows ahead of the loop. */
+static bool plan_shards(struct planner *planner)
+{
+    struct recover_plan *plan = planner->plan;
+    struct slot_table *table = &planner->table;
+    table->shard_count = (uint32_t)plan->old.shards;
+    for (uint32_t id = 0; id < table->shard_count; id++)
+        planner->found[id].slots = table->ranges[id] =
+            slot_map_initial_range(table->shard_count, id);
+    for (uint32_t id = 0; id < table->shard_count; id++) {
+        if (!plan_shard(planner, id))
+            return false;
+    }
+    plan->shard_count = table->shard_count;
+    plan->transactions = txn_survey_new(plan->shard_count);
+    for (uint32_t id = 0; id < plan->shard_count; id++) {
+        if (planner->found[id].slots.last != table->ranges[id].last) /* L14 */
+            return refuse_shard(id, "this node has missed its last split", planner->error);
+        txn_survey_add_rows(plan->transactions, id, 0,
+                            buf_bytes(&planner->found[id].transaction_rows));
         survey_log(plan, id);
     }
     txn_survey_finish(plan->transactions);
@@ -330,11 +444,15 @@ bool recover_make_plan(const struct recover_options *options, struct recover_pla
     if (!quarantine_check_is_finished(options->disk, options->dir, error) ||
         !read_identities(options, plan, error))
         return false;
-    plan->shards = mem_zero(plan->old.shards * sizeof(*plan->shards));
-    plan->transactions = txn_survey_new((uint32_t)plan->old.shards);
-    bool *is_installed = mem_zero(plan->old.shards * sizeof(bool));
-    bool is_ok = plan_shards(options, plan, is_installed, error);
-    mem_free(is_installed);
+    plan->shards = mem_zero(SLOT_TABLE_SHARDS_MAX * sizeof(*plan->shards));
+    struct planner *planner = mem_zero(sizeof(*planner));
+    planner->options = options;
+    planner->plan = plan;
+    planner->error = error;
+    bool is_ok = plan_shards(planner);
+    for (uint32_t id = 0; id < planner->table.shard_count; id++)
+        buf_free(&planner->found[id].transaction_rows);
+    mem_free(planner);
     return is_ok;
 }
 

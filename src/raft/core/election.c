@@ -18,7 +18,7 @@
  * configuration and has no lease (lease.c). */
 static bool must_wait_after_start(const struct raft *raft)
 {
-    if (RAFT_MUTANT(raft, vote_at_once_after_restart))
+    if (raft->is_new || RAFT_MUTANT(raft, vote_at_once_after_restart))
         return false;
     return raft->now_us - raft->started_us < raft->config.election_min_us &&
            !raft_is_lone_voter(raft);
@@ -419,6 +419,23 @@ void raft_resign(struct raft *raft)
 {
     ASSERT(!raft->in_ready);
     raft->leadership.has_resigned = raft->role == RAFT_LEADER;
+}
+
+void raft_campaign_now(struct raft *raft)
+{
+    ASSERT(!raft->in_ready);
+    if (raft->role == RAFT_LEADER)
+        raft_give_up_lease(raft);
+    else
+        raft->election_deadline_us = raft->now_us;
+}
+
+bool raft_store_term(struct raft *raft, raft_term term)
+{
+    ASSERT(!raft->in_ready && term <= RAFT_TERM_MAX);
+    if (term > raft->hard.term)
+        raft_become_follower(raft, term, 0);
+    return raft->hard_stored == raft->hard_generation;
 }
 
 void raft_set_electable(struct raft *raft, bool is_electable)

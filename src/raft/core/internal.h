@@ -239,6 +239,7 @@ struct raft {
     struct prng prng;
     uint64_t now_us;
     uint64_t started_us;
+    bool is_new; /* see raft_restored */
     bool rows_lost;
     bool promises_lost;
     bool is_electable;

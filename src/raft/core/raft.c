@@ -52,6 +52,7 @@ static void restore_state(struct raft *raft, const struct raft_restored *restore
     raft->hard = restored->hard;
     raft->rows_lost = restored->rows_lost;
     raft->promises_lost = restored->promises_lost;
+    raft->is_new = restored->is_new;
     raft->memory.is_lost = raft->follower.has_diverged = restored->memory_lost;
     raft->applied = restored->applied;
     raft->commit = restored->commit;

@@ -153,6 +153,7 @@ struct raft_restored {
     /* The vote or the log is lost. The core ignores all messages. The node must join the group
      * again under a new id, first as a learner. */
     bool promises_lost;
+    bool is_new; /* No earlier process had this member, so it has confirmed no lease. */
     /* The log is volatile, and the entries that this node has acknowledged in this epoch are lost.
      * It counts in no quorum until it has installed a snapshot (raft/EPOCHS.md). */
     bool memory_lost;
@@ -490,6 +491,18 @@ bool raft_is_transferring(const struct raft *raft);
  * raft_transfer_leadership. To prevent this node from being elected again, call
  * raft_set_electable(false). */
 void raft_resign(struct raft *raft);
+
+/* Lets the next raft_tick start an election, if this node may campaign. A leader gives up its
+ * lease, and campaigns for the next term as after a failed transfer. */
+void raft_campaign_now(struct raft *raft);
+
+/* Commits the log up to this entry, which another member has applied. Returns false, without any
+ * change, if the log lacks the entry. */
+MUST_USE bool raft_note_committed(struct raft *raft, raft_index index, raft_term term);
+
+/* Enters the term as a follower if the own one is lower. Returns whether the own term is durable.
+ */
+MUST_USE bool raft_store_term(struct raft *raft, raft_term term);
 
 /* Whether the leader may send the reply to a read (L9). */
 enum raft_read_verdict {

@@ -661,6 +661,18 @@ bool raft_needs_snapshot(const struct raft *raft, raft_index index, raft_term te
            (raft->rows_lost && index >= raft->applied && raft_log_term(&raft->log, index) == term);
 }
 
+bool raft_note_committed(struct raft *raft, raft_index index, raft_term term)
+{
+    ASSERT(!raft->in_ready && raft->role == RAFT_FOLLOWER);
+    if (raft->follower.has_diverged || index <= raft->log.base_index || index > raft->log.last ||
+        raft_log_term(&raft->log, index) != term)
+        return false;
+    if (raft->commit < index)
+        raft->commit = index;
+    raft->is_dirty = true;
+    return true;
+}
+
 void raft_set_rows_lost(struct raft *raft)
 {
     ASSERT(!raft->in_ready && raft->role != RAFT_LEADER && !raft_is_lone_voter(raft));

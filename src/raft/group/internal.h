@@ -99,6 +99,10 @@ struct shard {
     uint64_t stamp_at_us; /* when stamp_us was last read or advanced, in microseconds since boot */
     /* The time of the newest entry that this node has proposed, and the term of that entry. */
     uint64_t proposed_us, proposed_term;
+    struct {
+        uint64_t term, index;
+        bool is_term_ending;
+    } own_split;        /* the last split entry that this node has proposed (split.h) */
     bool has_lost_rows; /* nothing is applied until a snapshot brings new rows */
     struct shard_recovery recovery;
 };
@@ -123,6 +127,12 @@ bool shard_must_refuse_large_entry(const struct shard *shard, uint64_t size);
 /* True if compaction has a step to do, other than those that wait for a sync of the WAL. */
 bool shard_has_due_compaction(const struct shard *shard);
 void shard_continue_compaction(struct shard *shard);
+
+/* Returns whether the present leadership has ended its entries by a split entry (split.h). */
+static inline bool shard_has_proposed_split(const struct shard *shard)
+{
+    return shard->own_split.term != 0 && shard->own_split.term == shard->lead_term;
+}
 
 /* ---- open.c ---- */
 void shard_set_start_reason(struct shard *shard, struct bytes why);

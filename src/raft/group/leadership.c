@@ -103,7 +103,7 @@ uint64_t shard_transfer_leadership_to_healthier(struct shard *shard, uint64_t bo
 
 bool shard_is_transferring(const struct shard *shard)
 {
-    return raft_is_transferring(shard->raft);
+    return raft_is_transferring(shard->raft) || shard_has_proposed_split(shard);
 }
 
 void shard_resign(struct shard *shard)

@@ -98,6 +98,10 @@ enum raft_err shard_change_members(struct shard *shard, uint64_t boot_us, struct
     ASSERT(self->node == shard->node_id);
     if (change.kind == RAFT_REPLACE && NODE_MUTANT(new_disks_inherit_entries))
         change.kind = RAFT_RESTATE;
+    struct pending_split split;
+    if (shard_has_proposed_split(shard) ||
+        (store_pending_split(shard->fsm.store, &split) && !NODE_MUTANT(splits_let_members_change)))
+        return RAFT_NOT_YET; /* The child may need the rows of each present member. */
     shard_request_turn(shard);
     enum raft_err err = raft_propose_change(shard->raft, boot_us, change, &index);
     if (err != RAFT_OK)

@@ -190,6 +190,7 @@ static struct raft *new_raft(const struct shard *shard, const struct shard_optio
         .change_count = change_count,
         .rows_lost = has_lost_rows,
         .memory_lost = options->has_lost_memory,
+        .is_new = options->is_new,
     };
     struct raft *raft = raft_new(&config, &restored, options->boot_us);
     mem_free(terms);

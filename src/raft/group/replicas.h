@@ -28,6 +28,15 @@ static inline void replicas_add(struct replicas *replicas, struct shard *shard)
     replicas->shard_count += id == replicas->shard_count;
 }
 
+/* Removes the replica with the highest id, and returns it. REQUIRES: there is no active set. */
+static inline struct shard *replicas_remove_last(struct replicas *replicas)
+{
+    ASSERT(replicas->active_set == NULL && replicas->shard_count > 1);
+    struct shard *shard = replicas->by_id[--replicas->shard_count];
+    replicas->by_id[replicas->shard_count] = NULL;
+    return shard;
+}
+
 /* Returns NULL if this node has no such replica. */
 static inline struct shard *replicas_find(const struct replicas *replicas, uint32_t id)
 {

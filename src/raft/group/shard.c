@@ -17,8 +17,20 @@ uint32_t shard_id(const struct shard *shard)
     return shard->id;
 }
 
+/* True if the own split entry is committed, and all entries before it are applied. */
+static bool must_end_term_for_split(const struct shard *shard)
+{
+    return shard_has_proposed_split(shard) && !shard->own_split.is_term_ending &&
+           shard_applied_index(shard) + 1 == shard->own_split.index &&
+           shard_commit_index(shard) >= shard->own_split.index;
+}
+
 void shard_tick(struct shard *shard, uint64_t boot_us)
 {
+    if (must_end_term_for_split(shard)) {
+        shard->own_split.is_term_ending = true;
+        raft_campaign_now(shard->raft);
+    }
     if (!shard->is_frozen)
         raft_tick(shard->raft, boot_us);
 }
@@ -27,7 +39,8 @@ uint64_t shard_deadline_us(const struct shard *shard)
 {
     if (shard->is_frozen)
         return UINT64_MAX; /* the end of the import job will wake the event loop */
-    return raft_has_output(shard->raft) ? 0 : raft_deadline(shard->raft);
+    bool is_now = raft_has_output(shard->raft) || must_end_term_for_split(shard);
+    return is_now ? 0 : raft_deadline(shard->raft);
 }
 
 /* ---- storing ---- */
@@ -106,6 +119,8 @@ static void put_hard_state(struct shard *shard, const struct raft_ready *ready)
  * members (L13). A single node needs no sync, because its one log keeps the order of all shards. */
 static bool must_outlast_power_cut(const struct shard *shard, const struct entry *entry)
 {
+    if (entry->kind == ENTRY_ROWS && rows_are_split(entry_rows(entry)))
+        return true;
     if (wal_sync_mode(shard->wal) == WAL_SYNC_ALWAYS || wal_journal(shard->wal) != NULL ||
         wal_group_count(shard->wal) == 1 || shard->members.count == 1 ||
         entry->kind != ENTRY_ROWS || NODE_MUTANT(outages_lose_steps_of_transactions))
@@ -307,14 +322,16 @@ struct entry *shard_next_committed(struct shard *shard)
     uint64_t next = shard_applied_index(shard) + 1;
     if (next > raft_commit_index(shard->raft) || shard->is_frozen || shard_has_lost_rows(shard))
         return NULL;
+    if (shard_has_proposed_split(shard) && next == shard->own_split.index)
+        return NULL;
     struct entry *entry = entry_log_at(&shard->log, next);
     bool is_paused = must_pause_applying(shard, entry);
     raft_set_electable(shard->raft, !is_paused && !shard->is_not_electable);
     if (is_paused)
         return NULL;
-    if (shard->helper != NULL && !fsm_prepare_entry(&shard->fsm, entry, shard->helper))
-        return NULL;
-    return entry;
+    bool is_ready = shard->helper != NULL ? fsm_prepare_entry(&shard->fsm, entry, shard->helper)
+                                          : store_may_apply(shard->fsm.store, entry);
+    return is_ready ? entry : NULL;
 }
 
 /* The entry is put into the row buffer before the Raft core counts it as applied, because the log
@@ -363,6 +380,7 @@ bool shard_has_executed(const struct shard *shard, const struct entry *entry)
 uint64_t shard_propose(struct shard *shard, struct buf *payload)
 {
     ASSERT(shard_may_execute(shard) && payload->size >= ENTRY_STAMP_SIZE);
+    ASSERT(!shard_has_proposed_split(shard));
     if (payload->capacity - payload->size > payload->size / 4)
         payload->data = mem_realloc(payload->data, payload->size);
     struct entry *entry = entry_new(ENTRY_ROWS, payload->data, payload->size);
@@ -372,6 +390,11 @@ uint64_t shard_propose(struct shard *shard, struct buf *payload)
     ASSERT(entry->term == shard->lead_term);
     entry_log_append(&shard->log, entry);
     active_set_activate(shard->active_set, shard->id);
+    if (rows_are_split(entry_rows(entry))) {
+        shard->own_split.term = entry->term;
+        shard->own_split.index = entry->index;
+        shard->own_split.is_term_ending = false;
+    }
     return entry->index;
 }
 
@@ -423,9 +446,11 @@ uint64_t shard_synced_index(const struct shard *shard)
 /* After a snapshot, the entry log is reset somewhat later than the log start moves. */
 uint64_t shard_log_start_time_us(const struct shard *shard)
 {
-    return shard_log_start(shard) == shard_applied_index(shard)
-               ? store_applied(shard->fsm.store).stamp_us
-               : shard->log.base_us;
+    struct store_meta applied = store_applied(shard->fsm.store);
+    if (applied.is_clone && applied.installed_index == shard_log_start(shard))
+        return 0; /* The earlier entries are those of the parent. */
+    return shard_log_start(shard) == shard_applied_index(shard) ? applied.stamp_us
+                                                                : shard->log.base_us;
 }
 
 struct entry *shard_applied_entry(const struct shard *shard, uint64_t index)

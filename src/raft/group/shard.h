@@ -44,6 +44,7 @@ struct shard_options {
     struct wal *wal;
     const struct wal_group_state *recovered; /* the recovered log; used only by shard_open */
     bool has_lost_memory;                    /* see raft_restored.memory_lost */
+    bool is_new;                             /* see raft_restored.is_new */
     bool wal_is_fresh;                       /* the WAL was created by this start */
     bool has_others;                         /* other members may also have the rows */
     /* store.members has the first members of the Raft group. */
@@ -229,6 +230,7 @@ MUST_USE uint64_t shard_transfer_leadership_to_healthier(struct shard *shard, ui
  * raft_transfer_leadership. */
 MUST_USE enum raft_err shard_transfer_leadership(struct shard *shard, uint64_t boot_us,
                                                  uint64_t to);
+/* Also true from the proposal of a split entry on, which is the last one of its term. */
 bool shard_is_transferring(const struct shard *shard);
 
 /* Leader only: steps down without a successor. The other voters elect one. See raft_resign. */

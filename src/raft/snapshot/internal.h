@@ -73,13 +73,16 @@ struct receiving {
     struct store_meta meta;
     struct buf members, lineage; /* `meta` points to these bytes */
     struct buf journal_position;
-    struct buf arrived; /* received bytes that no job is writing yet */
-    struct buf writing; /* complete rows that the current job is writing */
+    uint64_t split_index, split_term; /* of the row `M split` in the snapshot; 0: there is none */
+    struct buf arrived;               /* received bytes that no job is writing yet */
+    struct buf writing;               /* complete rows that the current job is writing */
     /* M and N rows, which the object cache needs when the shard switches to the new rows. */
     struct buf meta_rows;
     uint64_t term, round; /* at the offer: the term of this node, and the confirmed round */
     bool is_complete;     /* the last chunk has arrived */
     bool is_stopped;      /* the stream was closed before its end */
+    bool is_clone;        /* the rows come from the local parent (clone.c), and not by a stream */
+    bool campaigns;       /* the shard starts an election as soon as it has the rows */
     bool is_ending;       /* the job that deletes the unused generation was submitted */
     struct store_import import;
     size_t credit_due; /* received bytes for which the sender has not got new credit yet */
@@ -95,6 +98,8 @@ struct snapshots {
     struct retention *retention; /* one for each shard */
     struct receiving *receiving; /* one for each shard */
     uint64_t sent, received, aborted;
+    uint32_t last_cloned;  /* the child of the last clone that has begun */
+    uint64_t clone_due_us; /* when that clone may be repeated */
 };
 
 static inline struct shard *shard_at(const struct snapshots *snapshots, uint32_t shard)
@@ -109,6 +114,11 @@ static inline struct shard *shard_at(const struct snapshots *snapshots, uint32_t
  * is_ours: this node opened the stream. */
 void snapshots_stop_stream(struct snapshots *snapshots, uint64_t node, uint64_t stream,
                            bool is_ours);
+
+/* ---- clone.c ---- */
+
+/* Starts the clone of the shard's child, or ends the hold of the shard's flushes. */
+void clone_step(struct snapshots *snapshots, uint32_t id);
 
 /* ---- snapshot_send.c ---- */
 void sending_step(struct snapshots *snapshots, struct sending *sending);

@@ -9,6 +9,7 @@
 #include "base/codec/rows.h"
 #include "base/util/mutants.h"
 #include "base/util/steps.h"
+#include "raft/group/split.h"
 #include "raft/snapshot/internal.h"
 
 /* Maximum bytes of M and N rows, which stay in memory until the snapshot is complete. They include
@@ -42,6 +43,8 @@ static bool decode_first_message(struct bytes payload, struct receiving *receivi
     receiving->meta.applied_index = read_u64(&fields);
     receiving->meta.applied_term = read_u64(&fields);
     receiving->meta.stamp_us = read_u64(&fields);
+    receiving->split_index = read_u64(&fields);
+    receiving->split_term = read_u64(&fields);
     struct bytes lineage = read_sized(&fields);
     buf_append(&receiving->journal_position, read_sized(&fields));
     if (fields.is_short || receiving->meta.applied_index == 0 ||
@@ -79,9 +82,11 @@ void receiving_handle_open(struct snapshots *snapshots, const struct peers_input
                              .begun_us = snapshots->now_us,
                              .moved_us = snapshots->now_us};
     if (!decode_first_message(input->stream.payload, &next) || receiving->state != RECEIVING_NONE ||
+        shard_awaits_clone(snapshots->options.replicas, id) ||
         !shard_accepts_journal_position(shard, buf_bytes(&next.journal_position)) ||
         !shard_accepts_snapshot(shard, input->node, &next.meta) ||
-        !may_replace_rows(shard, &next)) {
+        !may_replace_rows(shard, &next) ||
+        shard_must_clone_first(shard, next.split_index, next.split_term)) {
         snapshots_stop_stream(snapshots, input->node, input->stream.stream, false);
         receiving_free(&next);
         return;
@@ -172,9 +177,13 @@ static void abort_receiving(struct snapshots *snapshots, uint32_t id, struct rec
                             const char *why)
 {
     ASSERT(receiving->state != RECEIVING_NONE && receiving->state != RECEIVING_SETTLING);
-    log_write_limited(snapshots->options.log, snapshots->now_us, LOG_LEVEL_WARNING,
-                      "Shard %u: could not receive the snapshot from node %llu: %s", id,
-                      (unsigned long long)receiving->node, why);
+    if (receiving->is_clone)
+        log_write_limited(snapshots->options.log, snapshots->now_us, LOG_LEVEL_WARNING,
+                          "Shard %u: could not clone the rows of its parent: %s", id, why);
+    else
+        log_write_limited(snapshots->options.log, snapshots->now_us, LOG_LEVEL_WARNING,
+                          "Shard %u: could not receive the snapshot from node %llu: %s", id,
+                          (unsigned long long)receiving->node, why);
     snapshots->aborted++;
     snapshots_stop_stream(snapshots, receiving->node, receiving->stream, false);
     receiving->state = RECEIVING_ABORTING;
@@ -269,6 +278,14 @@ static void switch_to_new_rows(struct snapshots *snapshots, uint32_t id,
                                  buf_bytes(&receiving->meta_rows));
     shard_set_frozen(shard, false);
     receiving->state = RECEIVING_SETTLING;
+    if (receiving->campaigns)
+        shard_campaign(shard);
+    if (receiving->is_clone) {
+        log_write(snapshots->options.log, LOG_LEVEL_NOTICE,
+                  "Shard %u: has cloned the rows of its parent in %.3f s", id,
+                  (double)(snapshots->now_us - receiving->begun_us) / 1e6);
+        return;
+    }
     snapshots->received++;
     log_write(snapshots->options.log, LOG_LEVEL_NOTICE,
               "Shard %u: installed a snapshot of %llu rows as of index %llu after %.3f s", id,
@@ -320,6 +337,7 @@ void receiving_step(struct snapshots *snapshots, uint32_t id)
         break;
     case RECEIVING_OPENING:
         receiving->state = RECEIVING_ROWS;
+        buf_append(&receiving->meta_rows, buf_bytes(&receiving->import.meta_rows));
         process_received_rows(snapshots, id, receiving);
         break;
     case RECEIVING_ROWS:

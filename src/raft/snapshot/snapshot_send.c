@@ -4,6 +4,7 @@
 #include "base/codec/fields.h"
 #include "base/util/mutants.h"
 #include "raft/group/active_set.h"
+#include "raft/group/split.h"
 #include "raft/snapshot/internal.h"
 
 enum {
@@ -75,6 +76,12 @@ static enum peers_err open_stream(struct snapshots *snapshots, struct sending *s
     put_u64(&payload, meta->applied_index);
     put_u64(&payload, meta->applied_term);
     put_u64(&payload, meta->stamp_us);
+    struct pending_split split;
+    if (!shard_pending_split(shard_at(snapshots, sending->shard), &split) ||
+        split.index > meta->applied_index)
+        split = (struct pending_split){0};
+    put_u64(&payload, split.index);
+    put_u64(&payload, split.term);
     put_sized(&payload, meta->lineage);
     struct buf journal = {0};
     shard_append_journal_position(shard_at(snapshots, sending->shard), &journal);

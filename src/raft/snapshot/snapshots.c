@@ -97,6 +97,7 @@ void snapshots_step(struct snapshots *snapshots, uint64_t now_us,
         ASSERT(kept <= room);
         room -= kept;
         receiving_step(snapshots, id);
+        clone_step(snapshots, id);
         if (kept > 0 || snapshots->receiving[id].state != RECEIVING_NONE)
             shard_request_turn(shard_at(snapshots, id));
     }

@@ -10,7 +10,8 @@
  * A snapshot is sent as one stream on the bulk channel (raft/peers/peers.h). The first message of
  * the stream is
  *
- *   round:le64 index:le64 term:le64 stamp_us:le64 size:le32 lineage size:le32 journal members
+ *   round:le64 index:le64 term:le64 stamp_us:le64 split_index:le64 split_term:le64
+ *   size:le32 lineage size:le32 journal members
  *
  * `round` is the newest heartbeat round of the leader that a quorum has confirmed.
  *
@@ -40,6 +41,7 @@ struct snapshots_options {
      * snapshot, and is valid during the call. */
     void (*installed)(void *context, uint32_t shard, uint64_t index, struct bytes rows);
     void *context;
+    store_keeps_fn child_keeps; /* the M rows that the child of a split inherits */
 };
 
 struct snapshots_limits {

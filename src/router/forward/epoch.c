@@ -1,6 +1,9 @@
 /* The epochs of the shards: entering at a leader, sending requests, and finding out which of them
  * have taken effect. origin.h has a drawing. */
+#include <stdlib.h>
+
 #include "base/codec/fields.h"
+#include "base/util/mutants.h"
 #include "router/forward/mutants.h"
 #include "router/forward/origin_internal.h"
 #include "router/forward/read_sample.h"
@@ -103,6 +106,14 @@ static bool handle_next_request(struct origin *origin, struct origin_client *cli
     struct origin_request *request = CONTAINER_OF(client->next, struct origin_request, by_client);
     const struct origin_request *oldest =
         CONTAINER_OF(client->requests.next, struct origin_request, by_client);
+    if (request->next_shard != NULL) {
+        /* Even a parallel request must not pass this one, because both may end in the child. */
+        if (NODE_MUTANT(splits_repeat_at_child))
+            request->may_be_logged = false;
+        if (request->may_be_logged)
+            return false;
+        origin_move_request(request);
+    }
     if (!request->has_result && !origin_is_sent(request)) {
         /* The oldest request has no result yet, so all requests that are under way use its shard,
          * unless they are parallel.
@@ -186,6 +197,25 @@ static void end_logged_requests(struct origin *origin, struct origin_shard *shar
     origin_send_pending_requests(origin);
 }
 
+static int compare_numbers(const void *a, const void *b)
+{
+    uint64_t first = get_le64(a), second = get_le64(b);
+    return (first > second) - (first < second);
+}
+
+/* A request keeps its number when it moves. So it is open in the child before it arrives: otherwise
+ * its receipt could be deleted at once. */
+static void append_arriving_requests(const struct origin *origin, const struct origin_shard *shard,
+                                     struct buf *numbers)
+{
+    struct hash_node *at = NULL;
+    while (shard->arriving_count > 0 && (at = hash_index_next(&origin->requests, at)) != NULL) {
+        const struct origin_request *request = CONTAINER_OF(at, struct origin_request, by_number);
+        if (request->next_shard == shard)
+            put_u64(numbers, request->answer.number);
+    }
+}
+
 /* Sends the numbers of the open requests, so that the leader can delete all other receipts. The
  * number of the tombstone in the list queries the receipts. */
 static void send_open_requests(struct origin *origin, struct origin_shard *shard)
@@ -198,6 +228,9 @@ static void send_open_requests(struct origin *origin, struct origin_shard *shard
         if (shard->awaits_receipts || !FORWARD_MUTANT(open_requests_are_confirmed))
             put_u64(&numbers, CONTAINER_OF(at, struct origin_request, by_shard)->answer.number);
     }
+    append_arriving_requests(origin, shard, &numbers);
+    if (numbers.size > 0)
+        qsort(numbers.data, numbers.size / sizeof(uint64_t), sizeof(uint64_t), compare_numbers);
     struct forward_message message = {
         .kind = FORWARD_OPEN,
         .shard = shard->id,
@@ -227,7 +260,7 @@ static void query_receipts(struct origin *origin, struct origin_shard *shard)
 static void begin_epoch(struct origin *origin, struct origin_shard *shard)
 {
     shard->is_entered = shard->has_caught_up = shard->awaits_receipts = false;
-    shard->epoch = 0;
+    shard->epoch = shard->awaited_shard_count = 0;
     end_logged_requests(origin, shard);
     if (shard->leader == 0 || !transport_has_link(origin->options.transport, shard->leader))
         return;
@@ -456,14 +489,38 @@ void origin_handle_snapshot(struct origin *origin, uint32_t shard_id, uint64_t i
 
 /* ---- messages of the leader ---- */
 
-static void handle_welcome(struct origin *origin, struct origin_shard *shard)
+/* An origin that does not know the last split of the shard would send keys of the child (L14). */
+static void handle_welcome(struct origin *origin, struct origin_shard *shard, uint64_t shard_count)
 {
-    if (shard->is_entered)
+    bool is_behind =
+        shard_count > origin->options.shard_count && !NODE_MUTANT(splits_trust_old_origins);
+    shard->awaited_shard_count = is_behind ? shard_count : 0;
+    if (shard->is_entered || shard->awaited_shard_count != 0)
         return;
     shard->is_entered = true;
     check_progress(origin, shard);
     if (!shard->has_caught_up)
         restart_clients(origin, shard); /* new requests need not wait */
+}
+
+void origin_update_routes(struct origin *origin, origin_route_fn *route, void *context)
+{
+    struct hash_node *at = NULL;
+    while ((at = hash_index_next(&origin->requests, at)) != NULL) {
+        struct origin_request *request = CONTAINER_OF(at, struct origin_request, by_number);
+        uint32_t id = route(context, request->shard->id, buf_bytes(&request->bytes));
+        if (id == request->shard->id)
+            continue;
+        origin_set_next_shard(request, &origin->shards[id]);
+        request->client->must_restart = true;
+        origin_add_pending_client(origin, request->client);
+    }
+    for (uint32_t id = 0; id < origin->options.shard_count; id++) {
+        struct origin_shard *shard = &origin->shards[id];
+        if (shard->awaited_shard_count != 0)
+            handle_welcome(origin, shard, shard->awaited_shard_count);
+    }
+    origin_send_pending_requests(origin);
 }
 
 static struct origin_answer answer_of_receipt(const struct origin_request *request,
@@ -626,7 +683,7 @@ bool origin_receive(struct origin *origin, uint64_t node, const struct forward_m
     else if (shard->leader != node || shard->epoch != message->epoch)
         return true; /* a late message */
     else if (message->kind == FORWARD_WELCOME)
-        handle_welcome(origin, shard);
+        handle_welcome(origin, shard, message->number);
     else if (message->kind == FORWARD_RECEIPTS)
         return handle_receipts(origin, shard, message->payload);
     else

@@ -32,6 +32,7 @@ struct deletion_pace {
 };
 
 struct forward_server_shard {
+    uint32_t slots_version;
     uint64_t term; /* this node leads in this term, and may execute requests; 0: it does not */
     struct list visits;
     struct buf reads; /* the received samples */
@@ -286,6 +287,12 @@ void forward_server_set_leadership(struct forward_server *server, uint32_t shard
     }
 }
 
+void forward_server_set_slots_version(struct forward_server *server, uint32_t shard,
+                                      uint32_t version)
+{
+    server->shards[shard].slots_version = version;
+}
+
 bool forward_server_welcome_origins(struct forward_server *server, uint32_t shard_id,
                                     uint64_t last_index)
 {
@@ -303,8 +310,10 @@ bool forward_server_welcome_origins(struct forward_server *server, uint32_t shar
             continue;
         visit->is_welcome = has_welcomed = true;
         visit->welcome_index = last_index;
-        struct forward_message message = {
-            .kind = FORWARD_WELCOME, .shard = shard_id, .epoch = visit->epoch};
+        struct forward_message message = {.kind = FORWARD_WELCOME,
+                                          .shard = shard_id,
+                                          .epoch = visit->epoch,
+                                          .number = shard->slots_version};
         transport_send(server->transport, visit->node, 0, &message);
     }
     return has_welcomed;

@@ -168,3 +168,8 @@ void forward_server_answer(struct forward_server *server, struct forward_server_
 /* Returns whether an origin has begun to wait for forward_server_welcome_origins or
  * forward_server_send_receipts since the last call, in any shard. */
 bool forward_server_take_news(struct forward_server *server);
+
+/* Sets shard_slots_version, before the leadership with which it becomes valid. An origin node that
+ * knows fewer shards sends no requests. */
+void forward_server_set_slots_version(struct forward_server *server, uint32_t shard,
+                                      uint32_t version);

@@ -19,7 +19,7 @@ enum forward_kind {
     FORWARD_OPEN =
         14, /* shard, epoch, number, payload: struct open_requests (base/codec/receipts.h) */
     /* From the leader. */
-    FORWARD_WELCOME = 6,   /* shard, epoch */
+    FORWARD_WELCOME = 6,   /* shard, epoch, number: the shards that the origin must know */
     FORWARD_ANSWER = 7,    /* shard, epoch, number, flags, database, term, index, report, payload */
     FORWARD_PROBE = 8,     /* shard, epoch, client, number */
     FORWARD_BLOCKED = 10,  /* shard, epoch, number, payload */

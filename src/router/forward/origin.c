@@ -160,6 +160,33 @@ uint64_t origin_send(struct origin *origin, uint32_t shard, uint64_t client_id,
     return origin->last_number;
 }
 
+/* ---- splits ---- */
+
+void origin_set_next_shard(struct origin_request *request, struct origin_shard *next)
+{
+    if (request->next_shard != NULL)
+        request->next_shard->arriving_count--;
+    request->next_shard = next;
+    if (next != NULL)
+        next->arriving_count++;
+}
+
+void origin_move_request(struct origin_request *request)
+{
+    struct origin_shard *from = request->shard, *to = request->next_shard;
+    ASSERT(!request->may_be_logged && !request->is_flying);
+    origin_set_next_shard(request, NULL);
+    from->log_readers -= origin_reads_log(request);
+    to->log_readers += origin_reads_log(request);
+    from->must_confirm = true;
+    list_remove(&request->by_shard);
+    list_push_back(&to->requests, &request->by_shard);
+    request->shard = to;
+    request->answer.shard = to->id;
+    request->epoch = 0;
+    begin_timeout(request, 0);
+}
+
 /* ---- results ---- */
 
 /* Removes the request from everything except the list of its client. */
@@ -169,6 +196,7 @@ static void close_request(struct origin *origin, struct origin_request *request)
     size_t size = request->bytes.size;
     ASSERT(!request->has_result && client->size >= size && origin->size >= size);
     request->has_result = true;
+    origin_set_next_shard(request, NULL);
     request->shard->log_readers -= origin_reads_log(request);
     request->shard->must_confirm = true;
     list_remove(&request->by_shard);

@@ -214,3 +214,11 @@ void origin_handle_lost_node(struct origin *origin, uint64_t node);
 /* Handles a message of a leader. Returns false if it is no message for an origin (L11). */
 MUST_USE bool origin_receive(struct origin *origin, uint64_t node,
                              const struct forward_message *message);
+
+/* Returns the present shard of an encoded request that was sent to `shard`. */
+typedef uint32_t origin_route_fn(void *context, uint32_t shard, struct bytes request);
+
+/* To be called when the origin has gained shards by splits. An open request whose keys belong to a
+ * child now is sent there, in its order, once the receipts of the parent show that it has had no
+ * effect. O(open requests). */
+void origin_update_routes(struct origin *origin, origin_route_fn *route, void *context);

@@ -11,12 +11,15 @@ struct origin_shard {
     uint64_t leader, term; /* the known leader; 0: unknown */
     uint64_t epoch;        /* number of the last ENTER; 0: there is no leader, or no link to it */
     bool is_entered;       /* the leader has answered with WELCOME in this epoch */
+    /* The WELCOME of this epoch counts when the origin knows so many shards; 0: none waits. */
+    uint64_t awaited_shard_count;
+    size_t arriving_count; /* open requests whose next_shard this is */
     uint64_t applied;      /* this node has applied the log up to this index */
     bool awaits_receipts;  /* The origin has queried them in this epoch. */
     bool has_caught_up; /* The origin knows which requests of earlier epochs have taken effect. */
     bool must_confirm; /* The shard may have receipts that the last FORWARD_OPEN did not release. */
     size_t log_readers;   /* open requests with REPORT_FLAG_OWN_ENTRY */
-    struct list requests; /* open requests, in the order of origin_send */
+    struct list requests; /* the open ones */
     /* The time without a leader so far, in microseconds. It grows while has_caught_up is false or
      * the link is silent, and more slowly while this node receives the log that it lacks. */
     uint64_t leaderless_us;
@@ -76,6 +79,8 @@ struct origin_request {
     struct hash_node by_number;
     struct origin_client *client;
     struct origin_shard *shard;
+    /* The child of a split that gets the request, unless it takes effect in `shard`; or NULL. */
+    struct origin_shard *next_shard;
     struct buf bytes;                      /* the encoded request */
     struct buf reply, commands, positions; /* the memory of answer.reply and answer.report */
     struct list by_apply;                  /* `unapplied` of a shard */
@@ -145,6 +150,11 @@ void origin_set_block_state(struct origin *origin, struct origin_request *reques
 /* Ends a request without a reply. */
 void origin_give_up_request(struct origin *origin, struct origin_request *request,
                             enum origin_result result);
+
+/* Sets next_shard, which may be NULL. */
+void origin_set_next_shard(struct origin_request *request, struct origin_shard *next);
+/* Makes next_shard the shard of the request. REQUIRES: the request has had no effect. */
+void origin_move_request(struct origin_request *request);
 
 /* Adds the client to origin->pending. */
 void origin_add_pending_client(struct origin *origin, struct origin_client *client);

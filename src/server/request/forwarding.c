@@ -14,6 +14,7 @@
 #include "server/request/key_stats.h"
 #include "server/request/refusal.h"
 #include "server/request/requests.h"
+#include "server/request/reroute.h"
 #include "server/request/results.h"
 #include "server/session/pauses.h"
 
@@ -50,6 +51,18 @@ void forwarding_set_origin(struct requests *requests, struct origin *origin)
     forwarding_update_shards(requests);
     if (!requests->sessions->config->cluster_enabled) /* Clients of Redis Cluster are redirected. */
         leader_enable_forwarding(requests->sessions->exec);
+}
+
+void forwarding_update_routes(struct requests *requests)
+{
+    struct sessions *sessions = requests->sessions;
+    if (requests->forwarding.origin == NULL)
+        return;
+    for (struct list *at = sessions->all.next; at != &sessions->all; at = at->next) {
+        struct forwarded *forwarded = forwarded_of(CONTAINER_OF(at, struct session, all_link));
+        forwarded->has_missed_split = forwarded->awaited_number != 0;
+    }
+    origin_update_routes(requests->forwarding.origin, reroute_encoded_request, sessions);
 }
 
 void forwarding_set_internal_handler(struct requests *requests, forwarding_answer_fn *handle,
@@ -161,7 +174,8 @@ bool forwarding_drop_left_clients(struct requests *requests)
 
 bool forwarding_is_independent(const struct session *session, const struct command *command)
 {
-    const uint32_t special = RUN_LOCAL | RUN_QUEUE | RUN_CHANGES_CATALOG | RUN_EXTERNAL;
+    const uint32_t special =
+        RUN_LOCAL | RUN_QUEUE | RUN_CHANGES_CATALOG | RUN_EXTERNAL | RUN_ALL_SHARDS;
     return session->transaction == NULL && (command->runs & special) == 0 &&
            (command->flags & CMD_BLOCKING) == 0 && session->reply_mode == REPLY_ON &&
            !session_has_option(session, SESSION_READONLY) &&
@@ -518,13 +532,6 @@ static bool continue_gathering(struct session *session, const struct origin_answ
 {
     struct forwarded *forwarded = forwarded_of(session);
     bool is_wait = forwarded->gather.plan.rule == GATHER_MINIMA;
-    /* After a split, the replies may lack the slots of the new shard. */
-    if (!is_wait &&
-        forwarded->gather.plan.shard_count != exec_shard_count(session->sessions->exec)) {
-        gather_free(&forwarded->gather);
-        begin_gathering(session);
-        return true;
-    }
     if (gather_add(&forwarded->gather, forwarded->shard, reply_of_answer(answer)))
         return false;
     uint32_t next = gather_plan_next(forwarded->gather.plan, forwarded->shard);
@@ -563,10 +570,21 @@ static bool has_one_shard(const struct session *session)
     return !exec_has_transactions(exec) || route_find_shard(exec, session->request, &shard);
 }
 
+/* A split may have been applied since exec has returned the request. */
+static uint32_t find_shard_of_returned(const struct session *session)
+{
+    const struct exec *exec = session->sessions->exec;
+    uint32_t shard = session->request->result.redirect.shard;
+    if (exec_shard_count(exec) == session->sessions->config->shards || shard == SHARD_ALL)
+        return shard;
+    struct route route = route_of_request(exec, session->request);
+    return route.kind == ROUTE_ALL ? SHARD_ALL : route.shard > shard ? route.shard : shard;
+}
+
 void forwarding_send_returned(struct session *session)
 {
     struct request *request = session->request;
-    uint32_t shard = request->result.redirect.shard;
+    uint32_t shard = find_shard_of_returned(session);
     ASSERT(session->request_state == REQUEST_READY && forwarded_of(session)->count == 0);
     output_clear_unfinished_reply(&session->output);
     if (request->queue != NULL && request->watches != NULL && request->watches->name != 0 &&
@@ -695,7 +713,8 @@ void forwarding_repeat_requests(struct session *session)
         struct kept_request kept;
         kept_requests_read_first(&output->kept, &kept);
         set_properties_of_repeat(session->sessions, &kept);
-        (void)send_for_client(session, kept.shard, &kept.request);
+        (void)send_for_client(
+            session, reroute_request(session->sessions, kept.shard, &kept.request), &kept.request);
         kept_request_free(&kept);
         output_remove_repeated_request(output);
     }
@@ -752,10 +771,7 @@ static void complete_request(struct session *session, const struct origin_answer
 {
     struct forwarded *forwarded = forwarded_of(session);
     struct request *request = session->request;
-    ASSERT(session->request_state == REQUEST_WAITING &&
-           forwarded->awaited_number == answer->number);
-    forwarded->awaited_number = 0;
-    session_end_wait(session);
+    forwarded->shard = answer->shard; /* A split may have moved the request. */
     if (is_watch_over_shards(session) && continue_watching(session, answer))
         return;
     if (!is_gathering(forwarded))
@@ -795,6 +811,33 @@ static void complete_request(struct session *session, const struct origin_answer
     session_finish_delayed_reply(session);
 }
 
+static bool reads_all_shards(const struct request *request)
+{
+    return request->queue == NULL && (request->command->runs & RUN_ALL_SHARDS) != 0 &&
+           (request->command->flags & CMD_WRITE) == 0;
+}
+
+/* After a split, a read of the whole database may have left out the child, so it starts again. A
+ * WATCH may have reached a shard that no longer sees the changes of its keys, so EXEC must fail. */
+static void handle_awaited_answer(struct session *session, struct origin_answer answer)
+{
+    struct forwarded *forwarded = forwarded_of(session);
+    bool has_missed_split = forwarded->has_missed_split;
+    ASSERT(session->request_state == REQUEST_WAITING);
+    forwarded->awaited_number = 0;
+    forwarded->has_missed_split = false;
+    session_end_wait(session);
+    if (has_missed_split && reads_all_shards(session->request)) {
+        gather_free(&forwarded->gather);
+        forwarding_hold(session);
+        forwarding_release(session);
+        return;
+    }
+    if (has_missed_split)
+        answer.watch = UINT64_MAX; /* No epoch has this number. */
+    complete_request(session, &answer);
+}
+
 static void handle_answer(struct session *session, const struct origin_answer *answer)
 {
     if (!NODE_MUTANT(replicas_ignore_leader_replies))
@@ -810,7 +853,7 @@ static void handle_answer(struct session *session, const struct origin_answer *a
     if ((answer->report.flags & REPORT_IS_TRUNCATED) != 0)
         output_mark_truncated(&session->output);
     if (answer->number == forwarded_of(session)->awaited_number) {
-        complete_request(session, answer);
+        handle_awaited_answer(session, *answer);
         return;
     }
     bool is_repeated = output_awaits_repeated_replies(&session->output);

@@ -72,6 +72,7 @@ struct forwarded {
     uint64_t awaited_number; /* the request for which the client waits; 0: none */
     bool has_withheld_reply; /* The last awaited request gets no reply, because this node stops. */
     uint32_t shard;          /* the shard of that request */
+    bool has_missed_split;   /* A shard has split since that request was routed. */
     /* A command for the whole database is sent to one shard after the other. plan.count is 0 if the
      * client waits for no such command. */
     struct gather gather;
@@ -87,6 +88,9 @@ struct forwarded {
 void forwarding_set_origin(struct requests *requests, struct origin *origin);
 /* To be called after exec has gained a shard. */
 void forwarding_update_shards(struct requests *requests);
+
+/* To be called when the node has gained shards by splits, before the next request runs. */
+void forwarding_update_routes(struct requests *requests);
 
 /* Sets the function that gets the answers for the client ids from UPSTREAM_CLIENT_FIRST on. */
 void forwarding_set_internal_handler(struct requests *requests, forwarding_answer_fn *handle,

@@ -54,9 +54,17 @@ void box_init(struct box *box, int count)
     writer_init(&box->writer, 5);
 }
 
-void box_fini(struct box *box)
+static void disconnect_clients(struct box *box)
 {
     writer_disconnect(&box->writer);
+    if (box->second_client != NULL)
+        server_client_free(box->second_client);
+    box->second_client = NULL;
+}
+
+void box_fini(struct box *box)
+{
+    disconnect_clients(box);
     for (int i = 0; i < box->count; i++) {
         machine_crash(&box->machines[i], SIM_CRASH_KEEP);
         machine_fini(&box->machines[i]);
@@ -73,6 +81,15 @@ struct shard *box_shard(const struct box *box, int at)
 bool box_serves(const struct box *box)
 {
     return box_shard(box, 0) != NULL && shard_may_execute(box_shard(box, 0));
+}
+
+void box_send_once(struct box *box, const char *request)
+{
+    if (box->second_client != NULL)
+        server_client_free(box->second_client);
+    box->second_client = server_client_new(node_server(box->machines[0].node));
+    bool is_sent = server_client_add_input(box->second_client, bytes_of_string(request));
+    ASSERT(is_sent);
 }
 
 /* ---- links ---- */
@@ -153,7 +170,7 @@ static void note_end(struct box *box, int at)
     if (at == 0) {
         if (box->writer.broken[0] != 0)
             box_violate(box, "%s", box->writer.broken);
-        writer_disconnect(&box->writer);
+        disconnect_clients(box);
     }
     box->stops++;
 }

@@ -20,6 +20,7 @@ struct box {
     uint64_t promised[BOX_MACHINES_MAX];
     uint64_t serial; /* number of the next link */
     struct writer writer;
+    struct session *second_client; /* of box_send_once; NULL: none */
     uint64_t ticks, stops;
     uint64_t tick_us;
     /* The test has deleted the rows, so lost rows are no error. */
@@ -40,6 +41,10 @@ void box_crash(struct box *box, int at, enum sim_crash how);
 struct shard *box_shard(const struct box *box, int at); /* NULL: the machine is not running */
 /* The first machine is the leader and serves requests. */
 bool box_serves(const struct box *box);
+
+/* Sends a request on a second connection to the first machine, and ignores its reply. REQUIRES:
+ * box_serves. */
+void box_send_once(struct box *box, const char *request);
 
 void box_violate(struct box *box, const char *format, ...) PRINTF_LIKE(2, 3);
 

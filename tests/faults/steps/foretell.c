@@ -20,7 +20,7 @@ void foretell(const struct machine *machine, struct foretold *out)
     report_fill_restart(&report);
     *out = (struct foretold){.starts = report.restart.starts,
                              .is_consistent = report_append_verdict(&report, &verdict),
-                             .has_shard = report.restart.shard_count == 1};
+                             .has_shard = report.restart.shard_count > 0};
     if (out->has_shard)
         out->shard = report.restart.shards[0];
     out->shard.start_reason = ""; /* the text belongs to the report, which is freed */

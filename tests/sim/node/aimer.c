@@ -156,7 +156,8 @@ void aimer_step(struct aimer *aimer, struct cluster *cluster)
         draw_aim(aimer, prng, cluster->now_us);
     for (uint32_t id = 0; id < cluster->shards; id++) {
         int leader = cluster_leader(cluster, id);
-        if (leader < 0 || !takes_step(aimer, cluster->nodes[leader].world.node, id))
+        if (leader < 0 || id >= cluster_shard_count_at(cluster, leader) ||
+            !takes_step(aimer, cluster->nodes[leader].world.node, id))
             continue;
         uint64_t pause_us =
             aimer->is_gentle ? strike_gently(cluster, aimer->aim, id) : strike_hard(cluster, id);

@@ -192,8 +192,8 @@ bool auditor_finds_whole_participant(const struct cluster *cluster, uint32_t sha
     const struct list *all = &cluster->nodes[leader].world.node->exec->participants->all;
     for (const struct list *at = all->next; at != all; at = at->next) {
         const struct participant *participant = CONTAINER_OF(at, struct participant, link);
-        if (shard_of_participant(participant)->id == shard && participant->held.is_whole &&
-            is_running(cluster, participant->id))
+        if (shard_of_participant(participant)->shard == cluster_shard_at(cluster, leader, shard) &&
+            participant->held.is_whole && is_running(cluster, participant->id))
             return true;
     }
     return false;
@@ -214,7 +214,7 @@ bool auditor_finds_no_transaction(const struct cluster *cluster)
     for (int i = 0; i < cluster->node_count; i++) {
         const struct cluster_node *node = &cluster->nodes[i];
         /* A removed node keeps its last rows. */
-        bool is_member = node->is_running;
+        bool is_member = cluster_shard_count_at(cluster, i) == cluster->shards;
         for (uint32_t id = 0; id < cluster->shards; id++)
             is_member &= cluster_is_member(cluster, id, i);
         for (uint32_t id = 0; is_member && id < cluster->shards; id++) {

@@ -9,7 +9,7 @@ enum { SHARDS = 3, STALL_US = 6000000, REPLY_US_MAX = 1500000, TRANSFER_CHANCE =
 
 bool bystander_init(struct bystander *bystander, struct cluster *cluster)
 {
-    bystander->is_drawn = cluster->shards == SHARDS && cluster->founders >= 3 &&
+    bystander->is_drawn = cluster->splits.shard_count == SHARDS && cluster->founders >= 3 &&
                           cluster->options.replace == 0 && cluster->options.wipe == 0 &&
                           cluster->nodes[0].world.config.forward_timeout_ms * 1000 > REPLY_US_MAX;
     bystander->shard = (uint32_t)prng_below(&cluster->modes.prng, SHARDS);

@@ -109,6 +109,8 @@ static void judge(struct client_cache *cache, struct cluster *cluster, struct by
 /* A follower reports the keys of a large entry in the turns after it has applied the entry. */
 static bool is_reporting_changes(const struct cluster_node *node, uint32_t id)
 {
+    if (id >= node->world.node->exec->shard_count)
+        return false;
     const struct exec_shard *es = &node->world.node->exec->shards[id];
     return es->large.entry != NULL && !shard_has_executed(es->shard, es->large.entry);
 }

@@ -162,7 +162,8 @@ static void choose_eviction(struct cluster *cluster, struct world_options *optio
 static void begin_nodes(struct cluster *cluster)
 {
     struct prng *prng = &cluster->prng;
-    struct world_options options = draw_world(prng, cluster->founders, cluster->shards);
+    struct world_options options =
+        draw_world(prng, cluster->founders, cluster->splits.are_drawn ? 1 : cluster->shards);
     if (cluster->storm.is_drawn)
         storm_limit_world(&options);
     else
@@ -316,7 +317,8 @@ static void draw_size(struct cluster *cluster, enum mode mode)
     static const uint64_t counts[] = {1, 3, 3, 3, 3, 3, 3, 5};
     cluster->founders = (int)draw_of(&cluster->prng, counts, COUNT_OF(counts));
     cluster->shards = (uint32_t)prng_between(&cluster->prng, 1, CLUSTER_SHARDS_MAX);
-    if (cluster->is_gentle || (mode == MODE_TRANSACTIONS && cluster->shards == 1))
+    if (cluster->is_gentle || cluster->splits.are_drawn ||
+        (mode == MODE_TRANSACTIONS && cluster->shards == 1))
         cluster->shards = CLUSTER_SHARDS_MAX;
     if (cluster->is_gentle || (cluster->scenario != NULL && cluster->founders < 3))
         cluster->founders = 3;
@@ -329,15 +331,19 @@ static bool draws_replacements(struct cluster *cluster)
 {
     return !cluster->is_gentle && cluster->scenario == NULL &&
            (prng_chance(&cluster->prng, REPLACING_PER_MILLION) ||
-            NODE_MUTANT(newer_views_are_ignored) || NODE_MUTANT(replaced_disks_count));
+            NODE_MUTANT(splits_let_members_change) || NODE_MUTANT(newer_views_are_ignored) ||
+            NODE_MUTANT(replaced_disks_count));
 }
 
-static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, bool is_storm,
-                  enum mode mode, struct scenario *scenario)
+static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, struct cluster_kind kind,
+                  struct scenario *scenario)
 {
+    bool is_storm = kind.is_storm;
+    enum mode mode = kind.mode;
     *cluster = (struct cluster){.seed = seed,
                                 .is_traced = is_traced,
                                 .scenario = scenario,
+                                .splits.are_drawn = kind.has_splits,
                                 .storm.is_drawn = is_storm,
                                 .now_us = 1};
     cluster->prng = prng_init(seed * 0x9e3779b97f4a7c15 + 3);
@@ -350,6 +356,7 @@ static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, bool i
     else if (draws_replacements(cluster))
         draw_replacements(cluster);
     begin_nodes(cluster);
+    splits_init(cluster);
     begin_wires(cluster);
     if (NODE_MUTANT(effects_of_blocked_requests_are_not_recorded) && !is_storm)
         lose_results_of_pops(cluster);
@@ -442,6 +449,7 @@ void cluster_crash(struct cluster *cluster, int at, bool loses)
     watcher_hang_up(cluster, at);
     listener_hang_up(cluster, at);
     modes_hang_up(cluster, at);
+    splits_hang_up(&cluster->splits, at);
     if (cluster->scenario != NULL && cluster->scenario->hang_up != NULL)
         cluster->scenario->hang_up(cluster->scenario, at);
     wires_set(&cluster->wires, at, NULL);
@@ -466,7 +474,8 @@ void cluster_stop(struct cluster *cluster, int at)
 static void note_rows_again(struct cluster_node *node, uint32_t shards)
 {
     for (uint32_t id = 0; node->world.lost_rows > 0 && id < shards; id++) {
-        if (shard_has_lost_rows(node_shard(node->world.node, id)))
+        const struct shard *shard = replicas_find(&node->world.node->replicas, id);
+        if (shard == NULL || shard_has_lost_rows(shard))
             return;
     }
     node->world.lost_rows = 0;
@@ -486,7 +495,7 @@ static void turn(struct cluster *cluster, int at)
     cluster->wires.is_paused[at] = false;
     wires_collect(&cluster->wires, at);
     cluster_look_at(cluster, at);
-    note_rows_again(node, cluster->shards);
+    note_rows_again(node, cluster->splits.shard_count);
 }
 
 static bool draws(struct cluster *cluster, uint32_t rate)
@@ -514,16 +523,16 @@ void cluster_transfer(struct cluster *cluster, uint32_t id)
         return;
     struct world *world = &cluster->nodes[leader].world;
     enum raft_err err =
-        shard_transfer_leadership(node_shard(world->node, id), world->now.boot_us, to);
+        shard_transfer_leadership(cluster_shard_at(cluster, leader, id), world->now.boot_us, to);
     cluster_trace(cluster, "shard %u is to be led by node %llu%s", id, (unsigned long long)to,
                   err == RAFT_OK ? "" : ": refused");
 }
 
 /* Returns whether the node is publishing the rows of a snapshot, which takes only a few turns. */
-static bool is_installing(const struct cluster *cluster, const struct cluster_node *node)
+static bool is_installing(const struct cluster *cluster, int at)
 {
     for (uint32_t id = 0; id < cluster->shards; id++) {
-        if (shard_is_frozen(node_shard(node->world.node, id)))
+        if (shard_is_frozen(cluster_shard_at(cluster, at, id)))
             return true;
     }
     return false;
@@ -551,7 +560,7 @@ static void step_node(struct cluster *cluster, int at)
     }
     if (draws(cluster, cluster->options.crash)) {
         cluster_crash(cluster, at, true);
-    } else if (is_installing(cluster, node) && draws(cluster, cluster->options.crash_installing)) {
+    } else if (is_installing(cluster, at) && draws(cluster, cluster->options.crash_installing)) {
         interrupt_install(cluster, at);
     } else if (draws(cluster, cluster->options.kill)) {
         cluster_crash(cluster, at, false);
@@ -595,6 +604,7 @@ void cluster_step(struct cluster *cluster)
     for (int i = 0; i < cluster->node_count; i++)
         step_node(cluster, i);
     check_partial_transactions(cluster);
+    splits_step(cluster);
     if (cluster->scenario != NULL && cluster->scenario->step != NULL)
         cluster->scenario->step(cluster->scenario);
     if (cluster->loses_writes || cluster->has_no_clients)
@@ -672,7 +682,7 @@ void cluster_suspend_faults(struct cluster *cluster, bool is_suspended)
 static void trace_shards(const struct cluster *cluster)
 {
     for (int i = 0; i < cluster->node_count; i++) {
-        for (uint32_t id = 0; cluster->nodes[i].is_running && id < cluster->shards; id++) {
+        for (uint32_t id = 0; id < cluster_shard_count_at(cluster, i); id++) {
             struct shard *shard = node_shard(cluster->nodes[i].world.node, id);
             struct shard_status s = shard_status(shard);
             cluster_trace(cluster,
@@ -779,6 +789,7 @@ static void leave_blocked_requests(struct cluster *cluster)
 void cluster_end_well(struct cluster *cluster)
 {
     cluster_calm(cluster);
+    cluster_wait_for(cluster, splits_are_done, "the end of the splits");
     if (cluster->options.wipe > 0)
         cluster_wait_for(cluster, cluster_has_all_voters, "to make all machines voters again");
     cluster_wait_for(cluster, pipeliners_are_idle, "the end of a pipeline");
@@ -837,6 +848,7 @@ void cluster_free(struct cluster *cluster)
     watchers_fini(cluster);
     listeners_fini(cluster);
     modes_fini(cluster);
+    talk_hang_up(&cluster->splits.talk);
     for (int i = 0; i < cluster->node_count; i++) {
         if (cluster->nodes[i].is_running)
             node_close(cluster->nodes[i].world.node);
@@ -852,7 +864,7 @@ struct cluster *cluster_new(uint64_t seed, bool is_traced, enum mode mode,
                             struct scenario *scenario)
 {
     struct cluster *cluster = mem_zero(sizeof(*cluster));
-    begin(cluster, seed, is_traced, false, mode, scenario);
+    begin(cluster, seed, is_traced, (struct cluster_kind){.mode = mode}, scenario);
     return cluster;
 }
 
@@ -863,13 +875,13 @@ void cluster_run_with_faults(struct cluster *cluster)
         cluster_step(cluster);
 }
 
-void cluster_run(uint64_t seed, bool is_traced, bool is_storm, bool may_lose_writes, enum mode mode)
+void cluster_run(uint64_t seed, bool is_traced, struct cluster_kind kind)
 {
     struct cluster *cluster = mem_zero(sizeof(*cluster));
-    begin(cluster, seed, is_traced, is_storm, mode, NULL);
+    begin(cluster, seed, is_traced, kind, NULL);
     cluster_run_with_faults(cluster);
     cluster_end_well(cluster);
-    if (may_lose_writes && draws_lost_writes(cluster)) {
+    if (kind.may_lose_writes && draws_lost_writes(cluster)) {
         cluster_cut_power_without_syncs(cluster);
         cluster_check_agreement(cluster);
     }

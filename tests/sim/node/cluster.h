@@ -11,6 +11,7 @@
 #include "listener.h"
 #include "pipeliner.h"
 #include "modes.h"
+#include "splits.h"
 #include "storm.h"
 #include "watcher.h"
 #include "wires.h"
@@ -62,7 +63,8 @@ struct cluster_node {
     uint64_t paused_until_us;
     uint64_t turned_at_us;
     int32_t drift_ppm;
-    uint64_t applied[CLUSTER_SHARDS_MAX]; /* the applied index that was checked last */
+    uint64_t applied[CLUSTER_SHARDS_MAX];  /* the applied index that was checked last */
+    bool has_had_rows[CLUSTER_SHARDS_MAX]; /* on any disk, at any time */
     /* The newest member list in its log, committed or not. */
     struct members newest[CLUSTER_SHARDS_MAX];
     uint64_t newest_index[CLUSTER_SHARDS_MAX]; /* the log index of that list */
@@ -91,7 +93,8 @@ struct cluster {
     struct cluster_options options;
     int node_count; /* number of machines: the first members, and spares for new members */
     int founders;
-    uint32_t shards;
+    uint32_t shards; /* after all splits */
+    struct splits splits;
     struct cluster_node nodes[WIRES_NODES_MAX];
     struct wires wires;
     struct caller callers[CLUSTER_CALLERS_MAX];
@@ -119,10 +122,14 @@ struct cluster {
     bool had_full, had_read_fault;
 };
 
-/* Runs one seed, as a storm (storm.h) or with random faults. With may_lose_writes, the run can
- * end with power cuts that lose committed entries. */
-void cluster_run(uint64_t seed, bool is_traced, bool is_storm, bool may_lose_writes,
-                 enum mode mode);
+struct cluster_kind {
+    bool is_storm;        /* storm.h; otherwise the faults are random */
+    bool may_lose_writes; /* The run can end with power cuts that lose committed entries. */
+    bool has_splits;      /* splits.h */
+    enum mode mode;
+};
+
+void cluster_run(uint64_t seed, bool is_traced, struct cluster_kind kind);
 
 /* The parts of a run, for scenarios. The cluster has at least three nodes, whose members do not
  * change. cluster_new draws the options, and the first step starts the nodes. */
@@ -197,6 +204,9 @@ void cluster_note_open(struct cluster *cluster, int node); /* call after each st
 /* Checks a node; call after each of its turns. */
 void cluster_look_at(struct cluster *cluster, int node);
 void cluster_note_wall(struct cluster *cluster, int node);
+uint32_t cluster_shard_count_at(const struct cluster *cluster, int node); /* 0: it is stopped */
+/* Returns the replica that has the keys of this shard on a running node (splits.h). */
+struct shard *cluster_shard_at(const struct cluster *cluster, int node, uint32_t shard);
 /* A node that acts as the leader; -1: none. */
 int cluster_leader(const struct cluster *cluster, uint32_t shard);
 /* All running members have applied all entries. */

@@ -124,13 +124,14 @@ static void check_entry(struct cluster *cluster, int node, uint32_t id, const st
     uint64_t hash = hash_bytes(bytes_of(entry->payload, entry->size), entry->kind);
     if (fact->term == 0) {
         *fact = (struct cluster_entry){.term = entry->term, .hash = hash};
+        splits_note_entry(cluster, id, entry);
         if (entry->kind == ENTRY_ROWS) {
             fact->stamp_us = entry_stamp_us(entry);
             check_stamp(cluster, node, id, entry->index, fact->stamp_us);
             pipeliners_note_entry(cluster, id, entry);
             cutters_note_entry(cluster, id, entry);
             historian_note_entry(&cluster->modes.historian, id, entry);
-            inspectors_note_entry(&cluster->modes.inspectors, id, entry);
+            inspectors_note_entry(&cluster->modes.inspectors, entry);
             auditor_note_entry(&cluster->auditor, cluster, id, entry);
             if (cluster->scenario != NULL && cluster->scenario->note_entry != NULL)
                 cluster->scenario->note_entry(cluster->scenario, id, entry);
@@ -224,10 +225,12 @@ void cluster_note_open(struct cluster *cluster, int node)
     struct cluster_node *n = &cluster->nodes[node];
     if (n->world.node->directory.has_quarantine)
         cluster_violation(cluster, "L4: node %d says that its log is damaged", node + 1);
-    for (uint32_t id = 0; id < cluster->shards; id++) {
+    memset(n->applied, 0, sizeof(n->applied));
+    for (uint32_t id = 0; id < cluster_shard_count_at(cluster, node); id++) {
         struct shard *shard = node_shard(n->world.node, id);
+        bool is_new_child = id >= n->world.options.shards && shard_last_index(shard) == 0;
         n->applied[id] = shard_applied_index(shard);
-        if (shard_has_lost_rows(shard) && n->world.lost_rows == 0)
+        if (shard_has_lost_rows(shard) && n->world.lost_rows == 0 && !is_new_child)
             cluster_violation(cluster, "L4: shard %u: node %d says that its rows are lost", id,
                               node + 1);
     }
@@ -245,8 +248,9 @@ void cluster_look_at(struct cluster *cluster, int node)
     struct cluster_node *n = &cluster->nodes[node];
     cluster->had_full |= n->world.had_full;
     cluster->had_read_fault |= n->world.had_read_fault;
-    for (uint32_t id = 0; id < cluster->shards; id++) {
+    for (uint32_t id = 0; id < cluster_shard_count_at(cluster, node); id++) {
         uint64_t term = shard_lead_term(node_shard(n->world.node, id));
+        n->has_had_rows[id] |= !shard_has_lost_rows(node_shard(n->world.node, id));
         if (term != 0 && !cluster->reuses_terms)
             note_leader(cluster, node, id, term);
         check_applied_index(cluster, node, id);
@@ -256,11 +260,23 @@ void cluster_look_at(struct cluster *cluster, int node)
     cluster_note_newest(cluster, node);
 }
 
+uint32_t cluster_shard_count_at(const struct cluster *cluster, int node)
+{
+    const struct cluster_node *n = &cluster->nodes[node];
+    return n->is_running ? n->world.node->replicas.shard_count : 0;
+}
+
+struct shard *cluster_shard_at(const struct cluster *cluster, int node, uint32_t shard)
+{
+    uint32_t count = cluster_shard_count_at(cluster, node);
+    return node_shard(cluster->nodes[node].world.node, shard < count ? shard : count - 1);
+}
+
 int cluster_leader(const struct cluster *cluster, uint32_t shard)
 {
     for (int i = 0; i < cluster->node_count; i++) {
         if (cluster->nodes[i].is_running &&
-            shard_lead_term(node_shard(cluster->nodes[i].world.node, shard)) != 0)
+            shard_lead_term(cluster_shard_at(cluster, i, shard)) != 0)
             return i;
     }
     return -1;
@@ -284,7 +300,7 @@ bool cluster_has_converged(const struct cluster *cluster)
             const struct cluster_node *n = &cluster->nodes[i];
             if (!is_compared(cluster, id, i))
                 continue;
-            if (!n->is_running)
+            if (id >= cluster_shard_count_at(cluster, i))
                 return false;
             const struct shard *shard = node_shard(n->world.node, id);
             struct shard_status s = shard_status(shard);

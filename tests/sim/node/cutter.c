@@ -21,6 +21,7 @@ struct cutter_entry {
 
 struct cutter_result {
     int node;
+    uint32_t shard_count;
     uint64_t time_us, digest;
     uint64_t indexes[CLUSTER_SHARDS_MAX];
     uint64_t applied_before[CLUSTER_SHARDS_MAX]; /* by any node, when the cut began */
@@ -95,7 +96,8 @@ static bool takes_cuts(const struct cluster *cluster)
 #ifdef NODE_MUTANTS
     if (node_mutant_planted != NODE_MUTANT_none)
         return NODE_MUTANT(cuts_have_later_entries) || NODE_MUTANT(cuts_lack_frozen_rows) ||
-               NODE_MUTANT(cuts_do_not_catch_up) || NODE_MUTANT(cuts_ignore_watermarks);
+               NODE_MUTANT(cuts_do_not_catch_up) || NODE_MUTANT(cuts_ignore_watermarks) ||
+               NODE_MUTANT(splits_count_old_keys);
 #endif
     return cluster->seed % 3 != 0;
 }
@@ -143,6 +145,7 @@ static void begin_cut(struct cluster *cluster, int node)
     struct cutter *cutter = &cluster->cutters.all[node];
     cutter->cut = cut_begin(cluster->nodes[node].world.node->cuts);
     cutter->result.node = node;
+    cutter->result.shard_count = cut_shard_count(cutter->cut);
     for (uint32_t id = 0; id < cluster->shards; id++)
         cutter->result.applied_before[id] = cluster->facts[id].last;
 }
@@ -155,7 +158,7 @@ static void record_result(struct cluster *cluster, struct cutter *cutter)
                           result->node + 1, dataset_error(cutter->digest.walk));
     result->time_us = cut_time_us(cutter->cut);
     result->digest = cutter->digest.value;
-    for (uint32_t id = 0; id < cluster->shards; id++)
+    for (uint32_t id = 0; id < result->shard_count; id++)
         result->indexes[id] = cut_log_index(cutter->cut, id);
     buf_append(&cluster->cutters.results, bytes_of(result, sizeof(*result)));
     cluster->cutters.needs_last_cut = false;
@@ -176,7 +179,8 @@ static void continue_cut(struct cluster *cluster, struct cutter *cutter)
                prng_chance(&cutters->prng, SUBMIT_PER_MILLION)) {
         if (cutter->digest.walk == NULL)
             cutter->digest = (struct digest){
-                .walk = dataset_new(cut_sources(cutter->cut), cluster->shards, 0), .database = -1};
+                .walk = dataset_new(cut_sources(cutter->cut), cut_shard_count(cutter->cut), 0),
+                .database = -1};
         cutter->steps_of_job = prng_between(&cutters->prng, 1, STEPS_OF_JOB_MAX);
         cutter->job = (struct job){.run = run_job, .done = end_job};
         cutter->has_job = cut_submit(cutter->cut, &cutter->job);
@@ -244,7 +248,7 @@ static void fold_entries(struct cluster *cluster, const struct cutter_result *re
                               result->node + 1, fault, (unsigned long long)entry->index,
                               entry->shard);
         if (is_in_cut && !entry->is_folded)
-            rows_in_memory_apply(sources[entry->shard], buf_bytes(&entry->rows));
+            splits_fold_entry(cluster, sources, entry->shard, buf_bytes(&entry->rows));
         entry->is_folded = is_in_cut;
     }
 }
@@ -268,7 +272,8 @@ void cutters_check(struct cluster *cluster)
         sources[id] = rows_in_memory_new();
     for (const struct cutter_result *result = results; result < results + count; result++) {
         fold_entries(cluster, result, sources);
-        struct digest expected = {.walk = dataset_new(sources, cluster->shards, 0), .database = -1};
+        struct digest expected = {.walk = dataset_new(sources, result->shard_count, 0),
+                                  .database = -1};
         continue_digest(&expected, UINT64_MAX);
         if (dataset_error(expected.walk) != NULL || expected.value != result->digest)
             cluster_violation(cluster, "a cut of node %d is not the state at its time %llu",

@@ -163,7 +163,7 @@ void historian_check(struct historian *historian, struct cluster *cluster)
     bool has_change = false;
     for (size_t i = 0; i < count; i++) {
         struct bytes rows = buf_bytes(&entries[i].rows);
-        rows_in_memory_apply(moment.sources[entries[i].shard], rows);
+        splits_fold_entry(cluster, moment.sources, entries[i].shard, rows);
         has_change |= txn_change_next(&rows, &(struct txn_change){0});
         if (i + 1 < count && entries[i + 1].time_us == entries[i].time_us)
             continue;

@@ -104,20 +104,26 @@ static void ask_something(struct inspectors *inspectors, int at, struct cluster 
     inspector->is_waiting = true;
 }
 
-void inspectors_note_entry(struct inspectors *inspectors, uint32_t shard, const struct entry *entry)
+static void note_counter(struct inspectors *inspectors, uint32_t shard, const struct entry *entry)
 {
     struct bytes rows = entry_rows(entry), name = bytes_of_string(inspectors->counters[shard].key);
     struct row row;
     struct row_key key;
     struct head head;
     uint64_t value;
-    while (inspectors->are_drawn && rows_next(&rows, &row) == ROWS_OK) {
+    while (rows_next(&rows, &row) == ROWS_OK) {
         bool is_counter = row.op != ROW_DELETE && row_key_decode(row.key, &key) &&
                           key.kind == ROW_KIND_KEY && bytes_equal(key.name, name);
         if (is_counter && head_row_decode(row.value, &head) &&
             number_parse_u64(head.inlined, &value) && value > inspectors->committed[shard])
             inspectors->committed[shard] = value;
     }
+}
+
+void inspectors_note_entry(struct inspectors *inspectors, const struct entry *entry)
+{
+    for (uint32_t shard = 0; inspectors->are_drawn && shard < INSPECTOR_SHARDS_MAX; shard++)
+        note_counter(inspectors, shard, entry);
 }
 
 /* Returns false if the reply is not that of a read: it belongs to a write, or is an error. */

@@ -33,6 +33,5 @@ void inspectors_init(struct inspectors *inspectors, const struct cluster *cluste
 void inspectors_step(struct inspectors *inspectors, struct cluster *cluster);
 void inspectors_hang_up(struct inspectors *inspectors, int node); /* call before the node stops */
 /* Call for each entry with rows when the first node has applied it. */
-void inspectors_note_entry(struct inspectors *inspectors, uint32_t shard,
-                           const struct entry *entry);
+void inspectors_note_entry(struct inspectors *inspectors, const struct entry *entry);
 bool inspectors_are_idle(const struct inspectors *inspectors);

@@ -154,7 +154,7 @@ static void note_disturbances(struct cluster *cluster, int at)
                         cluster->wires.breaks != pipeliners->breaks ||
                         server_view_has_silent_link(node_server(node));
     /* A write that gets INDETERMINATE at a stalled leader may be committed after later ones. */
-    for (uint32_t id = 0; id < cluster->shards; id++)
+    for (uint32_t id = 0; id < cluster_shard_count_at(cluster, at); id++)
         is_disturbed |=
             !node->origin->shards[id].is_entered || node->exec->shards[id].stall.is_commit;
     pipeliners->all[at].last_epoch = node->origin->last_epoch;
@@ -359,9 +359,8 @@ static void judge_copies(struct cluster *cluster, const struct pipeline_round *r
     }
     int64_t copies = 0;
     for (int i = 0; i < cluster->node_count && last != NULL; i++)
-        copies +=
-            !cluster->nodes[i].is_running ||
-            shard_last_index(node_shard(cluster->nodes[i].world.node, last->shard)) >= last->index;
+        copies += !cluster->nodes[i].is_running ||
+                  shard_last_index(cluster_shard_at(cluster, i, last->shard)) >= last->index;
     if (last != NULL && others >= copies)
         cluster_violation(cluster, "WAIT reports %d other nodes, but only %d nodes have write %d",
                           (int)others, (int)copies, (int)(last - cluster->pipeliners.effects));

@@ -80,7 +80,7 @@ bool cluster_has_majorities(const struct cluster *cluster)
 void cluster_note_newest(struct cluster *cluster, int at)
 {
     struct cluster_node *node = &cluster->nodes[at];
-    for (uint32_t id = 0; id < cluster->shards; id++) {
+    for (uint32_t id = 0; id < cluster_shard_count_at(cluster, at); id++) {
         struct shard *shard = node_shard(node->world.node, id);
         uint64_t index = raft_membership(shard->raft)->index;
         if (index == node->newest_index[id])

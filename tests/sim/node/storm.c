@@ -68,9 +68,8 @@ static bool all_nodes_work(const struct cluster *cluster)
             return false;
         for (uint32_t id = 0; id < cluster->shards; id++) {
             int leader = cluster_leader(cluster, id);
-            if (leader < 0 ||
-                !shard_may_execute(node_shard(cluster->nodes[leader].world.node, id)) ||
-                shard_leader(node_shard(node->world.node, id)) != (uint64_t)leader + 1)
+            if (leader < 0 || !shard_may_execute(cluster_shard_at(cluster, leader, id)) ||
+                shard_leader(cluster_shard_at(cluster, i, id)) != (uint64_t)leader + 1)
                 return false;
         }
     }

@@ -53,7 +53,8 @@ static void check_acknowledged(struct cluster *cluster, int at, uint32_t id)
         const struct cluster_node *other = &cluster->nodes[peers[i].id - 1];
         if (peers[i].match > 0 && other->is_running &&
             members_find(shard_members(shard), peers[i].id)->store_id == other->store_id &&
-            shard_last_index(node_shard(other->world.node, id)) == 0)
+            (id >= other->world.node->replicas.shard_count ||
+             shard_last_index(node_shard(other->world.node, id)) == 0))
             cluster_violation(cluster, "L4: shard %u: node %d counts entries for the empty node %d",
                               id, at + 1, (int)peers[i].id);
     }

@@ -96,7 +96,14 @@ void wires_isolate(struct wires *wires, int node, int friend_node, uint64_t us)
 
 void wires_stall(struct wires *wires, int node, int channel, uint64_t us)
 {
-    wires->stalled_until_us[node][channel] = wires->now_us + us;
+    for (int to = 0; to < wires->count; to++)
+        wires->stalled_until_us[node][to][channel] = wires->now_us + us;
+}
+
+void wires_stall_input(struct wires *wires, int node, int channel, uint64_t us)
+{
+    for (int from = 0; from < wires->count; from++)
+        wires->stalled_until_us[from][node][channel] = wires->now_us + us;
 }
 
 void wires_reset(struct wires *wires, int node, int channel)
@@ -205,7 +212,7 @@ static void arrive(struct wires *wires, int from, int to, int channel)
     struct wires_pipe *pipe = &end_of(wires, from, to, channel)->out;
     size_t count = 0;
     if (!end_of(wires, to, from, channel)->is_up || is_cut(wires, from, to) ||
-        wires->now_us < wires->stalled_until_us[from][channel])
+        wires->now_us < wires->stalled_until_us[from][to][channel])
         return;
     while (count < pipe->count && pipe->segments[count].at_us <= wires->now_us)
         pipe->arrived += pipe->segments[count++].size;

@@ -58,10 +58,10 @@ struct wires {
     bool is_paused[WIRES_NODES_MAX];
     uint64_t now_us;
     uint64_t serial;
-    bool is_quiet;                                           /* there are no new faults */
-    uint64_t cut_until_us[WIRES_NODES_MAX][WIRES_NODES_MAX]; /* from, to */
-    uint64_t stalled_until_us[WIRES_NODES_MAX][4];           /* the output of a node, by channel */
-    struct wires_link wires[WIRES_NODES_MAX][WIRES_NODES_MAX][4]; /* [a][b], a < b */
+    bool is_quiet;                                                  /* there are no new faults */
+    uint64_t cut_until_us[WIRES_NODES_MAX][WIRES_NODES_MAX];        /* from, to */
+    uint64_t stalled_until_us[WIRES_NODES_MAX][WIRES_NODES_MAX][4]; /* from, to, channel */
+    struct wires_link wires[WIRES_NODES_MAX][WIRES_NODES_MAX][4];   /* [a][b], a < b */
     int target; /* half of the faults affect this node, a leader; -1: none */
     uint64_t breaks, cuts;
 };
@@ -80,6 +80,7 @@ void wires_isolate(struct wires *wires, int node, int friend_node, uint64_t us);
 
 /* Delays everything that a node sends on one channel (enum peers_channel). */
 void wires_stall(struct wires *wires, int node, int channel, uint64_t us);
+void wires_stall_input(struct wires *wires, int node, int channel, uint64_t us); /* what it gets */
 /* Breaks the connections of a node on one channel. */
 void wires_reset(struct wires *wires, int node, int channel);
 

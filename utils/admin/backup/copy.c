@@ -7,6 +7,7 @@
 
 #include "base/codec/cluster_id.h"
 #include "base/util/mutants.h"
+#include "ops/cut/cut.h"
 
 /* --follow writes up to one file per interval. A new base limits the size of a directory. */
 enum { LOG_FILES_MAX = 100 * 1000 };
@@ -36,8 +37,13 @@ static enum copy_result check_cluster(const struct copy *copy, bool continues, s
 {
     const struct source_cut *cut = &copy->source.cut;
     const struct backup_chain *newest = newest_chain(copy);
-    if (newest->cluster_id == cut->cluster_id && newest->shard_count == cut->shard_count)
-        return COPY_DONE;
+    if (newest->cluster_id == cut->cluster_id) {
+        if (newest->shard_count == cut->shard_count || !continues)
+            return COPY_DONE;
+        buf_printf(error, "the cluster has %" PRIu64 " shards instead of %" PRIu64,
+                   cut->shard_count, newest->shard_count);
+        return COPY_GAP;
+    }
     bool is_related = cluster_ids_are_related(newest->cluster_id, cut->cluster_id);
     bool is_successor = is_related;
     for (size_t i = 0; i < BACKUP_FORMER_MAX && !copy->may_return; i++)
@@ -296,6 +302,17 @@ static enum copy_result copy_from_node(struct copy *copy, bool continues, struct
     return result;
 }
 
+/* A split ends each cut, but is no fault of the node. */
+static enum copy_result copy_despite_splits(struct copy *copy, bool continues, struct buf *error)
+{
+    enum copy_result result;
+    do
+        result = copy_from_node(copy, continues, error);
+    while (result == COPY_AWAY && error->size > 0 &&
+           memmem(error->data, error->size, CUT_SPLIT_TEXT, strlen(CUT_SPLIT_TEXT)) != NULL);
+    return result;
+}
+
 /* Tries the nodes in turn, until none of them has brought the log further. Entries after the first
  * cut do not count, because there are always new ones. Returns COPY_GAP if a node had a gap, and
  * all others had one too or were not available. */
@@ -306,7 +323,7 @@ static enum copy_result copy_from_any_node(struct copy *copy, bool continues, st
     copy->has_partial_log = false;
     for (size_t failures = 0; failures < source_node_count(&copy->source); failures++) {
         uint64_t progress = copy->progress;
-        result = copy_from_node(copy, continues, error);
+        result = copy_despite_splits(copy, continues, error);
         if (result != COPY_AWAY && result != COPY_GAP)
             break;
         if (copy->has_partial_log && copy->progress != progress) {

@@ -131,5 +131,8 @@ void report_fill_log(struct report *report)
     list_segments(report, (const char *)dir.data);
     if (report->shard_count > 0)
         scan_segments(report, (const char *)dir.data);
+    while (report->shard_count > 0 && report->shard_count < WAL_GROUPS_MAX &&
+           report->log.groups[report->shard_count].exists)
+        report->shard_count++;
     buf_free(&dir);
 }

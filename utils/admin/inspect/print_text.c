@@ -67,7 +67,7 @@ static void print_group(const struct group_report *group, FILE *to)
         (void)fprintf(to, "  damage: %" PRIu64 " invalid entries\n", group->bad_entries);
 }
 
-/* Prints the groups of the log that are not shards of quoin.id. */
+/* Prints the groups of the log that are not shards. */
 static void print_other_groups(const struct report *report, FILE *to)
 {
     for (uint32_t id = report->shard_count; report->log.groups != NULL && id < WAL_GROUPS_MAX;

@@ -80,7 +80,7 @@ struct report {
     bool waits_for_cluster; /* the server was started, but has not joined a cluster: no data */
     struct identity identity;
     struct buf identity_error;
-    uint32_t shard_count; /* 0 if quoin.id cannot be read */
+    uint32_t shard_count; /* with the children of splits; 0 if quoin.id cannot be read */
     struct log_report log;
     struct rows_report *rows; /* by shard */
     struct restart_report restart;

@@ -9,6 +9,7 @@
 #include "scratch.h"
 #include "base/os/clock.h"
 #include "node/internal.h"
+#include "raft/group/split.h"
 
 static struct turn_time read_clocks(void *context)
 {
@@ -20,7 +21,7 @@ static bool load_config(const struct report *report, struct config *config, stru
 {
     char program[] = "quoin-admin", dir[] = "--dir", shards[] = "--shards";
     char count[16];
-    uint32_t shard_count = report->shard_count > 0 ? report->shard_count : 1;
+    uint32_t shard_count = report->shard_count > 0 ? (uint32_t)report->identity.shards : 1;
     (void)snprintf(count, sizeof(count), "%u", shard_count);
     char *const words[] = {program, dir, (char *)(size_t)report->dir, shards, count, NULL};
     struct config_messages messages = {0};
@@ -34,10 +35,12 @@ static bool load_config(const struct report *report, struct config *config, stru
 static void copy_shard_states(struct report *report, const struct node *node)
 {
     struct restart_report *restart = &report->restart;
-    restart->shard_count = node->replicas.shard_count;
-    restart->shards = mem_zero((size_t)node->replicas.shard_count * sizeof(*restart->shards));
-    restart->reasons = mem_zero((size_t)node->replicas.shard_count * sizeof(*restart->reasons));
-    for (uint32_t id = 0; id < node->replicas.shard_count; id++) {
+    restart->shard_count = report->shard_count > 0 ? report->shard_count : 1;
+    restart->shards = mem_zero((size_t)restart->shard_count * sizeof(*restart->shards));
+    restart->reasons = mem_zero((size_t)restart->shard_count * sizeof(*restart->reasons));
+    for (uint32_t id = 0; id < restart->shard_count; id++) {
+        if (replicas_find(&node->replicas, id) == NULL || shard_awaits_clone(&node->replicas, id))
+            continue; /* The start repeats the split. */
         restart->shards[id] = shard_status(node_shard(node, id));
         buf_append_string(&restart->reasons[id], restart->shards[id].start_reason);
         scratch_strip_root(report->scratch, &restart->reasons[id]);

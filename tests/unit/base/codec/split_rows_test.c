@@ -61,7 +61,7 @@ static bool is_valid(uint64_t index, uint32_t child, enum row_op op, struct byte
     struct buf rows = {0}, value = {0};
     struct pending_split decoded;
     rows_append(&rows, op, key, (struct bytes){0});
-    pending_split_append(&value, &(struct pending_split){index, child, buf_bytes(&rows)});
+    pending_split_append(&value, &(struct pending_split){index, child, buf_bytes(&rows), 1});
     assert_false(pending_split_decode(bytes_of(value.data, 11), &decoded));
     assert_false(pending_split_decode(bytes_of(value.data, value.size - 1), &decoded));
     bool result = pending_split_decode(buf_bytes(&value), &decoded);
@@ -95,12 +95,13 @@ static bool is_split(enum row_op first_op, struct bytes first_key)
     return result;
 }
 
-static void only_the_first_row_makes_an_entry_a_split_entry(void **state)
+static void a_split_entry_begins_with_its_row_or_with_a_c_row(void **state)
 {
     (void)state;
     assert_true(is_split(ROW_PUT, SPLIT_PENDING_KEY));
     assert_false(is_split(ROW_DELETE, SPLIT_PENDING_KEY));
     assert_false(is_split(ROW_PUT, SPLIT_SLOTS_KEY));
+    assert_true(is_split(ROW_PUT, BYTES_LITERAL("C")));
     assert_false(rows_are_split((struct bytes){0}));
 }
 
@@ -111,7 +112,7 @@ int main(void)
         cmocka_unit_test(a_slot_table_must_have_each_slot_once),
         cmocka_unit_test(a_slot_table_has_a_limited_number_of_shards),
         cmocka_unit_test(a_pending_split_has_an_index_a_child_and_only_puts_of_n_rows),
-        cmocka_unit_test(only_the_first_row_makes_an_entry_a_split_entry),
+        cmocka_unit_test(a_split_entry_begins_with_its_row_or_with_a_c_row),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

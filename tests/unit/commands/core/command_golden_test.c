@@ -60,6 +60,7 @@ static const struct difference {
     {"raft|promote", "row", "of Quoin alone"},
     {"raft|remove", "row", "of Quoin alone"},
     {"raft|snapshot", "row", "of Quoin alone"},
+    {"raft|split", "row", "of Quoin alone"},
     {"raft|transfer", "row", "of Quoin alone"},
     {"observe", "row", "of Quoin alone"},
     {"observe|audit", "row", "of Quoin alone"},

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "ops/bulkload/bulk_loader.h"
+#include "router/slots/slot_map.h"
 #include "base/codec/row_key.h"
 #include "base/codec/slot.h"
 #include "data/keyspace/head_row.h"

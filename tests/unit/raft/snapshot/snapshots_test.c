@@ -345,6 +345,8 @@ static bool offer(struct world *world, struct side *from, struct side *to, enum 
     put_u64(&payload, index);
     put_u64(&payload, term);
     put_u64(&payload, shard_stamp_at_us(from->trio->shard, shard_last_index(from->trio->shard)));
+    put_u64(&payload, 0); /* The rows have no `M split`, and so no index and term of it. */
+    put_u64(&payload, 0);
     put_sized(&payload, kind == ORDINARY ? shard_lineage(from->trio->shard) : BYTES_LITERAL(""));
     put_sized(&payload, BYTES_LITERAL("")); /* the position of the journal */
     buf_append(&payload, members);

@@ -1,0 +1,372 @@
+"""RAFT SPLIT gives the upper slots of a shard to a new shard, while clients continue."""
+
+import concurrent.futures
+import contextlib
+import itertools
+import os
+import pathlib
+import random
+import shutil
+import subprocess
+import threading
+
+import pytest
+
+from admin import ADMIN, admin, admin_json, killed_at, url
+from all_types import Writing, same_data
+from cluster import BROKEN, Cluster
+from following import FakeMaster, full_sync
+from quoin import Server, die_with_parent, parse_info, same, wait_for
+from references import newest
+from replica import catch_up, follow, wait_for_link
+from resp import NULL_ARRAY, Error
+from sqs import SqsCluster
+
+SECONDS = 60
+KEYS = 600
+
+
+def shard_count(client):
+    return sum(name.startswith("shard") and name[5:].isdigit()
+               for name in parse_info(client("INFO", "raft")))
+
+
+def split(client, shard, *slot):
+    count = shard_count(client)
+    wait_for(lambda: client("RAFT", "SPLIT", shard, *slot) == b"OK", SECONDS, "the order")
+    wait_for(lambda: shard_count(client) > count, SECONDS, "the child")
+
+
+def fill(client):
+    """A third of the strings expire, and the hashes have rows for their fields."""
+    client.pipeline(*[("SET", f"string:{at}", "x" * (at * 7 % 2000), *["EX", 9000] * (at % 3 == 0))
+                      for at in range(KEYS)])
+    for at in range(8):
+        client.pipeline(*[("HSET", f"hash:{at}", field, at) for field in range(300)])
+    same(client("ONCE", "token", "INCR", "counted"), 1)
+
+
+def scan(client):
+    keys, cursor = [], None
+    while cursor != b"0":
+        cursor, found = client("SCAN", cursor or 0, "COUNT", 100)
+        keys += found
+    return keys
+
+
+def check(client):
+    names = sorted([b"string:%d" % at for at in range(KEYS)] +
+                   [b"hash:%d" % at for at in range(8)] + [b"counted"])
+    same(sorted(client("KEYS", "*")), names)
+    same(sorted(scan(client)), names)
+    same(client("DBSIZE"), len(names))
+    wait_for(lambda: b"keys=%d,expires=%d," % (len(names), KEYS // 3) in client("INFO", "keyspace"))
+    same(client("MGET", *[f"string:{at}" for at in range(KEYS)]),
+         [b"x" * (at * 7 % 2000) for at in range(KEYS)])
+    for at in range(8):
+        same(client("HVALS", f"hash:{at}"), [b"%d" % at] * 300)
+    same((client("ONCE", "token", "INCR", "counted"), client("GET", "counted")), (1, b"1"))
+
+
+@pytest.mark.first
+def test_a_single_node_keeps_its_keys_and_tokens_over_splits_and_restarts():
+    with Server() as server:
+        client = server.client()
+        fill(client)
+        for shard in (0, 0, 1):
+            split(client, shard)
+            check(client)
+        server.kill()
+        client = server.start().client()
+        same(shard_count(client), 4)
+        check(client)
+        same(client("FLUSHALL"), b"OK")
+        same((client("DBSIZE"), client("KEYS", "*")), (0, []))
+
+
+def test_a_node_is_inspected_and_recovered_with_the_children_of_its_splits():
+    with Cluster(3) as cluster:
+        client = cluster.client(1)
+        fill(client)
+        for shard in (0, 0, 1):
+            split(client, shard)
+        check(client)
+        cluster.split_count = 3
+        cluster.wait_until_stored()
+        for number in (1, 2, 3):
+            cluster.kill(number)
+        same(len(admin_json("inspect", cluster[2].data)["shards"]), 4)
+        admin("recover", "--dir", cluster[2].data, "--force", code=0)
+        with Server(start=False, dir=cluster[2].data) as alone:
+            check(alone.start().client())
+            split(alone.client(), 3)
+            check(alone.client())
+
+
+def test_a_recovery_clones_the_rows_for_a_child_that_has_none_even_if_it_is_killed():
+    with Server() as server:
+        client = server.client()
+        fill(client)
+        obstacle = pathlib.Path(server.data, "shard-0001")
+        obstacle.mkdir()
+        (obstacle / "CURRENT.tmp").mkdir()
+        split(client, 0)
+        wait_for(lambda: "could not clone" in server.log())
+        same(client("SET", "bar", "after the split entry"), b"OK")  # slot 5061
+        server.kill()
+        shutil.rmtree(obstacle)
+        assert admin_json("inspect", server.data)["is_consistent"]
+        step = 1
+        while killed_at(step, "recover", "--dir", server.data, "--force"):
+            step += 2
+        client = server.start().client()
+        same(client("GETDEL", "bar"), b"after the split entry")
+        check(client)
+        same(shard_count(client), 2)
+
+
+def read_changes(client, position, last_key):
+    found = []
+    while not found or found[-1][2][1] != last_key:
+        reply = client("CHANGES", position, "BLOCK", 0)
+        assert not isinstance(reply, Error), reply
+        position, changes = reply
+        found += changes
+    return found
+
+
+def test_all_nodes_have_the_same_changes_across_splits_also_after_a_crash():
+    with Cluster(3) as cluster, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        client = cluster.client(1)
+        position, _ = client("CHANGES", "NOW")
+        live = pool.submit(read_changes, cluster.client(2), position, b"last")
+        keys = [b"%d" % at for at in range(300)] + [b"last"]
+        for at, key in enumerate(keys):
+            same(client("SET", key, "v"), b"OK")
+            if at % 100 == 50:
+                split(client, at // 200)
+        same([command[1] for _, _, command in live.result(SECONDS)], keys)
+        cluster.split_count = 3
+        cluster.wait_until_stored()
+        cluster[3].directives["log-tail"] = 0  # Its reader gets the entries from the archive.
+        cluster.restart(3)
+        same(cluster.client(3)("RAFT", "SNAPSHOT"), b"OK")
+        wait_for(lambda: (child := cluster.shard(3, 3))["base"] == child["last"])
+        for number in (1, 3):
+            same(read_changes(cluster.client(number), position, b"last"), live.result())
+
+
+def test_a_split_that_cannot_be_done_is_refused():
+    with Server() as server, Server(memory_only="yes") as cache:
+        client = server.client()
+        assert b"memory-only" in cache.client()("RAFT", "SPLIT", 0)
+        for slot in (0, 16384, "x"):
+            assert b"slot must be" in client("RAFT", "SPLIT", 0, slot)
+        with FakeMaster(full_sync()) as master:
+            same(client("REPLICAOF", "127.0.0.1", master.port), b"OK")
+            assert b"import" in client("RAFT", "SPLIT", 0)
+            same(client("REPLICAOF", "NO", "ONE"), b"OK")
+        split(client, 0, 16383)
+        assert b"only one slot" in client("RAFT", "SPLIT", 1)
+        assert isinstance(client("RAFT", "SPLIT", 2), Error)
+
+
+class Workload:
+    """Each client has counters, accounts and a list of its own, so it knows each reply."""
+
+    def __init__(self, client, name):
+        self.client, self.name = client, name
+        self.counts = dict.fromkeys((f"{name}:count:{at}" for at in range(40)), 0)
+        self.accounts = [f"{name}:account:{at}" for at in range(6)]
+        self.rounds = 0
+        same(client("MSET", *[word for one in self.accounts for word in (one, 100)]), b"OK")
+
+    def count_in_a_pipeline(self):
+        keys, expected = random.choices(list(self.counts), k=30), []
+        for key in keys:
+            self.counts[key] += 1
+            expected += [self.counts[key], b"%d" % self.counts[key]]
+        same(self.client.pipeline(*((verb, key) for key in keys for verb in ("INCR", "GET"))),
+             expected)
+
+    def move_money(self):
+        source, target = random.sample(self.accounts, 2)
+        replies = self.client.pipeline(("MULTI",), ("DECR", source), ("INCR", target), ("EXEC",))
+        assert [type(reply) for reply in replies[-1]] == [int, int], replies
+        balances = self.client("MGET", *self.accounts)
+        assert sum(map(int, balances)) == 100 * len(self.accounts), balances
+
+    def change_expiries(self):
+        key = f"{self.name}:brief:{random.randrange(50)}"
+        request = random.choice([("SET", key, "v"), ("SET", key, "vv", "EX", 9000), ("DEL", key),
+                                 ("EVAL", "return redis.call('PERSIST', KEYS[1])", 1, key)])
+        reply = self.client(*request)
+        assert not isinstance(reply, Error), reply
+
+    def list_keys(self):
+        found = self.client("KEYS", f"{self.name}:account:*")
+        assert sorted(found) == [account.encode() for account in self.accounts], found
+
+    def run(self, is_over):
+        while not is_over.is_set():
+            for step in (self.count_in_a_pipeline, self.move_money, self.change_expiries,
+                         self.list_keys):
+                step()
+            self.rounds += 1
+
+
+@contextlib.contextmanager
+def working(clients):
+    is_over = threading.Event()
+    loads = [Workload(client, f"client{at}") for at, client in enumerate(clients)]
+
+    def wait_for_progress():
+        before = [load.rounds for load in loads]
+        wait_for(lambda: any(run.done() for run in runs) or
+                 all(load.rounds > old + 1 for load, old in zip(loads, before)), SECONDS)
+    with concurrent.futures.ThreadPoolExecutor(len(loads)) as pool:
+        runs = [pool.submit(load.run, is_over) for load in loads]
+        try:
+            yield wait_for_progress
+        finally:
+            is_over.set()
+    for run in runs:
+        run.result()
+
+
+def check_counts(client):
+    """The N rows of all shards agree with the keys."""
+    keys = client("KEYS", "*")
+    expiring = sum(ttl > 0 for ttl in client.pipeline(*[("TTL", key) for key in keys]))
+    same(client("DBSIZE"), len(keys))
+    wait_for(lambda: f"keys={len(keys)},expires={expiring}," in client("INFO", "keyspace").decode())
+
+
+@pytest.mark.parametrize("nodes, order", [(1, "all"), (3, "all"), (3, "shard")])
+def test_clients_of_all_nodes_notice_nothing_while_one_shard_becomes_six(nodes, order):
+    with Cluster(nodes, pipeline_order=order) as cluster:
+        numbers = list(cluster.running())
+        control = cluster.client(numbers[-1])
+        blocked = [cluster.client(numbers[at % nodes]) for at in range(12)]
+        for at, client in enumerate(blocked):
+            client.send("BLPOP", f"list:{at}", 0)
+        with working([cluster.client(number) for number in numbers * 2]) as wait_for_progress:
+            for shard in (0, 1, 0, 2, 3):
+                wait_for_progress()
+                split(control, shard)
+            wait_for_progress()
+        for at, client in enumerate(blocked):
+            same(control("RPUSH", f"list:{at}", at), 1)
+            same(client.read(), [b"list:%d" % at, b"%d" % at])
+        check_counts(control)
+        # The replicas of the children are clones.
+        for log in (cluster[number].log() for number in numbers):
+            assert "receiving a snapshot" not in log and "rows are damaged or lost" not in log, log
+
+
+def check_invalidations(cache, writer, keys):
+    """The cache has read the keys, perhaps before a split. It may be told to drop them all."""
+    for key in keys:
+        same(writer("INCR", key) > 0, True)
+    stale = set(keys)
+    while stale:
+        kind, names = cache.read()
+        same(kind, b"invalidate")
+        stale = stale - set(names) if names else set()
+    cache.send("MGET", *keys)
+    while (reply := cache.read())[0] == b"invalidate":
+        continue
+    same(reply, writer("MGET", *keys))
+
+
+def test_one_shard_becomes_sixteen_with_queues_a_backup_a_replica_and_a_client_cache():
+    with contextlib.ExitStack() as stack:
+        cluster = stack.enter_context(SqsCluster(3, paged_value_min="16kb"))
+        redis = stack.enter_context(newest().server())
+        dest = os.path.join(cluster.directory, "backup")
+        client, sqs = cluster.client(1), cluster.sqs(2)
+        same(client("ONCE", "token", "INCR", "counted"), 1)
+        same(client("SADD", "paged", *range(10 ** 9, 10 ** 9 + 5000), "x"), 5001)
+        queues = [sqs("CreateQueue", QueueName=f"queue{at}")["QueueUrl"] for at in range(4)]
+        cache, cached = cluster.client(3), [b"cached:%d" % at for at in range(32)]
+        cache.pipeline(("HELLO", 3), ("CLIENT", "TRACKING", "ON"), ("MGET", *cached))
+        follow(redis, cluster.port(2))
+        wait_for_link(redis)
+        backup = stack.enter_context(subprocess.Popen(
+            [ADMIN, "backup", "-u", url(cluster[3]), dest, "--follow", "--interval", "200ms"],
+            stdout=subprocess.DEVNULL, preexec_fn=die_with_parent))
+        stack.callback(backup.kill)
+        with Writing(lambda: [cluster.port(number) for number in (1, 2, 3)]) as writing:
+            for at, shard in enumerate(one for count in (1, 2, 4, 8) for one in range(count)):
+                split(client, shard)
+                sqs("SendMessage", QueueUrl=queues[at % 4], MessageBody=str(at))
+                check_invalidations(cache, client, cached)
+                writing.wait_for_more(30)
+        same((shard_count(client), client("ONCE", "token", "INCR", "counted")), (16, 1))
+        same(sorted(int(message["Body"]) for queue in queues for message in
+                    sqs("ReceiveMessage", QueueUrl=queue, MaxNumberOfMessages=10)["Messages"]),
+             list(range(15)))
+        catch_up(client, redis.client())
+        same_data(client, redis.client())
+        info = cluster[2].info("stats")
+        same((int(info["sync_full_rdb"]), int(info["sync_partial_ok"])), (1, 0))
+        backup.terminate()
+        same(backup.wait(), 0)
+        admin("backup", "-u", url(cluster[1]), dest, code=0)
+        with Server(start=False, shards=3) as restored:
+            admin("restore", dest, "--dir", restored.data, "--shards", 3, code=0)
+            same_data(client, restored.start().client())
+            same(restored.client()("ONCE", "token", "INCR", "counted"), 1)
+
+
+def test_a_watch_from_before_a_split_does_not_miss_a_write_of_the_child():
+    with Cluster(3) as cluster:
+        clients = [cluster.client(number) for number in (1, 2, 3)]
+        for client in clients:
+            same(client("WATCH", "foo"), b"OK")  # slot 12182
+        split(cluster.client(1), 0)
+        same(cluster.client(2)("SET", "foo", "changed"), b"OK")
+        for client in clients:
+            same(client.pipeline(("MULTI",), ("SET", "bar", 1), ("EXEC",))[-1], NULL_ARRAY)
+
+
+@pytest.mark.parametrize("log_tail", ["64mb", 0], ids=["log", "snapshot"])
+def test_a_node_that_has_missed_two_splits_catches_up_and_can_lead_the_children(log_tail):
+    with Cluster(3, count=4, log_tail=log_tail) as cluster:
+        client = cluster.client(1)
+        fill(client)
+        cluster.kill(3)
+        for shard in (0, 1):
+            split(client, shard)
+        check(client)
+        for number in (1, 2):
+            same(cluster.client(number)("RAFT", "SNAPSHOT"), b"OK")
+        cluster.start(3)
+        cluster.add(4, [1, 2, 3])
+        for shard, number in itertools.product(range(3), (3, 4)):
+            cluster.transfer(number, shard)
+            check(cluster.client(number))
+
+
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_no_acknowledged_write_is_lost_when_nodes_are_killed_during_splits(nodes):
+    def write_until_error(client):
+        with contextlib.suppress(*BROKEN):
+            while client("SET", f"written:{len(written)}", "v") == b"OK":
+                written.append(f"written:{len(written)}")
+    written = []
+    with Cluster(nodes) as cluster, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        for count, line in enumerate(("splitting", "cloning the rows", "has cloned"), 1):
+            before = sum(cluster[number].log().count(line) for number in cluster.running())
+            writer = pool.submit(write_until_error, cluster.client(1))
+            wait_for(lambda: cluster.client(1)("RAFT", "SPLIT", 0) == b"OK", SECONDS)
+            while sum(cluster[number].log().count(line) for number in cluster.running()) == before:
+                cluster.raise_if_died()
+            for number in range(1, nodes + 1):
+                cluster.kill(number)
+            writer.result()
+            cluster.start_all()
+            client = cluster.client(1)
+            wait_for(lambda: shard_count(client) == count + 1, SECONDS, "the child")
+            same(client("EXISTS", "none", *written), len(written))
+            check_counts(client)
