@@ -217,20 +217,16 @@ def append_record(server, kind, group):
         file.write(head + struct.pack("<Q", checksum) + rest)
 
 
-@pytest.mark.parametrize("kind, group, words, others",
-                         [(8, 5, "lacks shard 2", [5]), (9, 1, "lacks shard 1", [])],
-                         ids=["added", "dropped"])
-def test_a_log_that_lacks_a_group_is_read_but_starts_no_node(kind, group, words, others):
+def test_a_log_that_lacks_a_group_is_read_but_starts_no_node():
     with filled(shards=2, flush_age_ms=3600000) as server:
         server.kill()
-        append_record(server, kind, group)
+        append_record(server, 8, 5)  # ADD
         report = inspect(server)
         same(report["log"]["error"], "")
-        same([one["group"] for one in report["other_groups"]], others)
-        assert f"the log {words}" in report["refusal"], report["refusal"]
+        same([one["group"] for one in report["other_groups"]], [5])
+        assert "the log lacks shard 2" in report["refusal"], report["refusal"]
         must_be_refused_as_told(server, report)
-        # A recovery shows its plan (3), unless the only entries of a shard were dropped (1).
-        admin("recover", "--dir", server.data, code=3 if others else 1)
+        admin("recover", "--dir", server.data, code=3)  # shows its plan
 
 
 def test_a_missing_current_is_reported():

@@ -103,9 +103,7 @@ static void put_fitting_record(struct buf *out, const struct wal_replay *replay,
     }
     const struct wal_group_state *state = &group->state;
     uint64_t last = group->top > state->base.index ? group->top : state->base.index;
-    if (kind == WAL_RECORD_DROP)
-        put_record(out, kind, id, 0, 0);
-    else if (kind == WAL_RECORD_HARD)
+    if (kind == WAL_RECORD_HARD)
         put_record(out, kind, id, 0, state->hard.term + number);
     else if (kind == WAL_RECORD_BASE)
         put_record(out, kind, id, state->flushed.index, 1);
@@ -125,7 +123,7 @@ static enum wal_err run_script(struct wal_replay *replay, struct bytes script, s
     enum wal_err err = WAL_OK;
     for (size_t at = 0; err == WAL_OK && script.size - at >= STEP_SIZE; at += STEP_SIZE) {
         const uint8_t *step = script.data + at;
-        enum wal_record_kind kind = (enum wal_record_kind)(1 + step[0] % WAL_RECORD_DROP);
+        enum wal_record_kind kind = (enum wal_record_kind)(1 + step[0] % WAL_RECORD_ADD);
         bool is_wild = step[3] % 32 == 31;
         uint32_t id = ids[step[1] % (COUNT_OF(ids) - !is_wild)];
         bool opens = segment == 0 || kind == WAL_RECORD_STORE;

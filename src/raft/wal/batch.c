@@ -107,7 +107,7 @@ void wal_batch_add_record(struct wal_batch *batch, const struct wal_record *reco
     buf_append(&batch->bytes, record->payload);
     /* Other nodes rely on these records (a vote, for example), so they are synced in every mode. */
     batch->must_sync = true;
-    if (record->kind == WAL_RECORD_RESET || record->kind == WAL_RECORD_DROP)
+    if (record->kind == WAL_RECORD_RESET)
         add_effect(batch, record->kind, record->group, record->index);
 }
 

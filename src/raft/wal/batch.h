@@ -18,7 +18,7 @@ struct wal_part {
 /* The effect of the batch on the live entries of one group (live.h). Consecutive records of one
  * kind are merged. */
 struct wal_effect {
-    enum wal_record_kind kind; /* ENTRY, COPY, RESET, or DROP */
+    enum wal_record_kind kind; /* ENTRY, COPY, or RESET */
     uint32_t group;
     uint64_t first;
     uint64_t last;

@@ -166,7 +166,6 @@ static bool record_is_valid(const struct wal_record *record)
     case WAL_RECORD_STORE:
         return record->entry_kind == 0 && size == 0;
     case WAL_RECORD_ADD:
-    case WAL_RECORD_DROP:
         return record->entry_kind == 0 && record->index == 0 && record->term == 0 && size == 0;
     default:
         return false;

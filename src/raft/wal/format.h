@@ -35,8 +35,7 @@ enum wal_record_kind {
     /* Identifies the log. Every segment begins with such a record, and no other place has one.
      * `group` contains the number of groups in the opening, and `index` the store id. */
     WAL_RECORD_STORE = 7,
-    WAL_RECORD_ADD = 8,  /* the group begins to exist, with term 0 and without entries */
-    WAL_RECORD_DROP = 9, /* the group is deleted, with all that its earlier records have stored */
+    WAL_RECORD_ADD = 8, /* the group begins to exist, with term 0 and without entries */
 };
 
 struct wal_header {

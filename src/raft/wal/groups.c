@@ -28,13 +28,3 @@ struct wal_group *wal_groups_insert(struct wal_groups *groups, uint32_t id)
     groups->places[id] = (uint16_t)groups->count;
     return group;
 }
-
-void wal_groups_remove(struct wal_groups *groups, uint32_t id)
-{
-    struct wal_group *group = wal_groups_find(groups, id);
-    ASSERT(group != NULL);
-    free_group(group);
-    *group = groups->items[--groups->count];
-    groups->places[group->id] = groups->places[id];
-    groups->places[id] = 0;
-}

@@ -3,7 +3,7 @@
  *
  * Three versions of a group's state exist at the same time: `collected` includes the collecting
  * batch, `submitted` the batch that was handed over last, and `spans` the batch that was written
- * last. So a dropped group is kept in the table until its DROP record is written. */
+ * last. */
 #pragma once
 
 #include "raft/wal/live.h"
@@ -12,7 +12,7 @@
 
 /* The state of one group that the first batch of each segment repeats. */
 struct wal_opening_state {
-    bool exists; /* false: the group is not added yet, or is dropped; the other fields are empty */
+    bool exists; /* false: the group is not added yet; the other fields are empty */
     struct wal_hard_state hard;
     struct wal_position base;
     struct wal_position flushed;
@@ -31,12 +31,11 @@ struct wal_group {
     uint64_t last;
     /* The segments that contain live entries, as of the last written batch. */
     struct wal_spans spans;
-    uint64_t drop_batch; /* the number of the last batch with a DROP record of this id; 0: none */
 };
 
 /* All zero is valid and empty. */
 struct wal_groups {
-    struct wal_group *items; /* in no order; an insertion or a removal may move them */
+    struct wal_group *items; /* in no order; an insertion may move them */
     uint32_t count;
     uint16_t places[WAL_GROUPS_MAX]; /* by id: 1 + the index in `items`; 0: the id has no item */
 };
@@ -52,5 +51,3 @@ static inline struct wal_group *wal_groups_find(const struct wal_groups *groups,
 
 /* Returns a new item, which is zero except for its id. REQUIRES: the table lacks this id. */
 struct wal_group *wal_groups_insert(struct wal_groups *groups, uint32_t id);
-/* Frees the item. REQUIRES: the table has this id. */
-void wal_groups_remove(struct wal_groups *groups, uint32_t id);

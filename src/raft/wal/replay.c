@@ -53,17 +53,6 @@ void wal_replay_add_group(struct wal_replay *replay, uint32_t id)
     replay->group_count++;
 }
 
-/* The entries are not checked for gaps, because a dropped group does not keep its segments. */
-static void drop_group(struct wal_replay *replay, struct wal_replay_group *group)
-{
-    free_group_state(&group->state);
-    wal_spans_free(&group->spans);
-    *group = (struct wal_replay_group){0};
-    replay->group_count--;
-    while (replay->group_end > 0 && !has_group(replay, replay->group_end - 1))
-        replay->group_end--;
-}
-
 /* ---- entries ---- */
 
 static void append_entry(struct wal_replay_group *group, const struct wal_record *record)
@@ -235,9 +224,6 @@ static enum wal_err replay_record(struct wal_replay *replay, uint64_t segment,
         return refuse_record(error, record, "the STORE record is not at the start of a segment");
     case WAL_RECORD_ADD:
         return replay_add(replay, record, error);
-    case WAL_RECORD_DROP:
-        drop_group(replay, group);
-        return WAL_OK;
     }
     UNREACHABLE();
 }

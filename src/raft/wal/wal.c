@@ -79,39 +79,14 @@ static struct wal_opening_state *get_state_to_change(struct wal *wal, uint32_t n
     return &group->collected;
 }
 
-/* The table still has an item for the id if its DROP record is not written yet. */
 void wal_add_group(struct wal *wal, uint32_t id)
 {
     ASSERT(wal->journal == NULL); /* The journal has a fixed number of groups. */
     ASSERT(!wal_has_group(wal, id));
-    struct wal_group *group = wal_groups_find(&wal->groups, id);
-    if (group == NULL)
-        group = wal_groups_insert(&wal->groups, id);
-    group->collected.exists = true;
+    wal_groups_insert(&wal->groups, id)->collected.exists = true;
     (void)get_state_to_change(wal, id);
     wal->group_count++;
     struct wal_record record = {.kind = WAL_RECORD_ADD, .group = id};
-    wal_batch_add_record(wal->collecting, &record);
-}
-
-static void clear_opening_state(struct wal_opening_state *facts)
-{
-    buf_free(&facts->members);
-    *facts = (struct wal_opening_state){0};
-}
-
-/* `submitted` and `spans` are kept for now. If a crash loses the batch, the group exists again, and
- * needs its records in the newest opening and its entries in the old segments. */
-void wal_drop_group(struct wal *wal, uint32_t id)
-{
-    ASSERT(wal->journal == NULL); /* The journal has a fixed number of groups. */
-    struct wal_group *group = group_of(wal, id);
-    clear_opening_state(get_state_to_change(wal, id));
-    wal_terms_clear(&group->terms);
-    group->last = 0;
-    group->drop_batch = wal->batch_number;
-    wal->group_count--;
-    struct wal_record record = {.kind = WAL_RECORD_DROP, .group = id};
     wal_batch_add_record(wal->collecting, &record);
 }
 
@@ -376,7 +351,7 @@ static void copy_opening_state(struct wal_opening_state *to, const struct wal_op
     set_members(to, buf_bytes(&from->members));
 }
 
-/* Returns the group with the id at this place of the list. The group may be dropped. */
+/* Returns the group with the id at this place of the list. */
 static struct wal_group *listed_group_at(const struct wal *wal, const struct buf *ids, size_t at)
 {
     ASSERT(at < ids->size / sizeof(uint32_t));
@@ -391,8 +366,6 @@ static void submit_group_state(struct wal *wal, struct wal_group *group)
 {
     wal->listed_size -= wal_listed_size(&group->submitted);
     wal->listed_size += wal_listed_size(&group->collected);
-    if (group->drop_batch == wal->batch_number)
-        clear_opening_state(&group->submitted); /* Only a drop lets a term or an index decrease. */
     copy_opening_state(&group->submitted, &group->collected);
     group->changed = false;
 }
@@ -482,8 +455,7 @@ bool wal_submit(struct wal *wal, struct worker *worker)
 
 /* ---- the result of a job ---- */
 
-/* Updates which segments contain live entries of which group. Frees the groups that the batch has
- * dropped, unless the collecting batch adds them again. */
+/* Updates which segments contain live entries of which group. */
 static void update_live_entries(struct wal *wal, const struct wal_batch *batch)
 {
     ASSERT(!wal->busy && batch->closed);
@@ -493,7 +465,7 @@ static void update_live_entries(struct wal *wal, const struct wal_batch *batch)
         struct wal_group *group = wal_groups_find(&wal->groups, effect->group);
         ASSERT(group != NULL);
         struct wal_spans *spans = &group->spans;
-        if (effect->kind == WAL_RECORD_RESET || effect->kind == WAL_RECORD_DROP)
+        if (effect->kind == WAL_RECORD_RESET)
             wal_spans_clear(spans);
         else if (effect->kind == WAL_RECORD_COPY)
             wal_spans_add_copies(spans, segment, effect->first, effect->last);
@@ -503,8 +475,6 @@ static void update_live_entries(struct wal *wal, const struct wal_batch *batch)
     for (size_t i = 0; i < wal->written_groups.size / sizeof(uint32_t); i++) {
         struct wal_group *group = listed_group_at(wal, &wal->written_groups, i);
         wal_spans_compact(&group->spans, group->submitted.base.index);
-        if (!group->submitted.exists && !group->changed)
-            wal_groups_remove(&wal->groups, group->id);
     }
 }
 
@@ -790,18 +760,10 @@ uint64_t wal_room_bytes(const struct wal *wal)
     return wal->room;
 }
 
-/* Returns the spans that the callers of the log may see. Until a DROP record is written, the spans
- * describe the entries of the dropped group, even if its id was added again. */
-static const struct wal_spans *visible_spans(const struct wal *wal, const struct wal_group *group)
-{
-    static const struct wal_spans none = {0};
-    return group->drop_batch > wal->written ? &none : &group->spans;
-}
-
 uint64_t wal_pinned_bytes(const struct wal *wal, uint32_t group)
 {
     ASSERT(wal_segment_count(wal) > 0);
-    uint64_t oldest = wal_spans_oldest_segment(visible_spans(wal, group_of(wal, group)));
+    uint64_t oldest = wal_spans_oldest_segment(&group_of(wal, group)->spans);
     uint64_t bytes = 0;
     for (size_t i = 0; i < wal_segment_count(wal); i++)
         if (wal_segment_at(wal, i)->number >= oldest)
@@ -818,7 +780,7 @@ bool wal_find_pinning_group(const struct wal *wal, uint32_t *group, uint64_t *fi
     if (wal->needed >= wal_segment_at(wal, current)->number)
         return false;
     for (uint32_t i = 0; i < wal->groups.count; i++) {
-        const struct wal_spans *spans = visible_spans(wal, &wal->groups.items[i]);
+        const struct wal_spans *spans = &wal->groups.items[i].spans;
         if (wal_spans_oldest_segment(spans) != wal->needed)
             continue;
         *group = wal->groups.items[i].id;
@@ -826,14 +788,14 @@ bool wal_find_pinning_group(const struct wal *wal, uint32_t *group, uint64_t *fi
         *last = spans->items[0].last;
         return true;
     }
-    return false; /* Only dropped groups need the segment, until their DROP records are written. */
+    return false;
 }
 
 /* Returns the last index of this group in the segments before oldest_tail_segment. Entries up to
  * this index would prevent the deletion of these segments. */
 uint64_t wal_log_start_for_newest_segments(const struct wal *wal, uint32_t group)
 {
-    const struct wal_spans *spans = visible_spans(wal, group_of(wal, group));
+    const struct wal_spans *spans = &group_of(wal, group)->spans;
     uint64_t base = 0;
     for (size_t i = 0; i < spans->count && spans->items[i].segment < wal->oldest_tail_segment; i++)
         base = spans->items[i].last > base ? spans->items[i].last : base;

@@ -139,12 +139,6 @@ void wal_free(struct wal *wal);
  * WAL_GROUPS_MAX, the log has no such group, and it is not volatile. */
 void wal_add_group(struct wal *wal, uint32_t id);
 
-/* Deletes a group with its entries, vote and positions. The record is in the collecting batch,
- * which is synced in every sync mode. Until then a crash can restore the group, and afterwards the
- * group keeps no segment. The id may be added again at once, and inherits nothing. The last group
- * may be dropped, too. REQUIRES: the log has the group, and is not volatile. */
-void wal_drop_group(struct wal *wal, uint32_t id);
-
 /* These two functions include the changes of the collecting batch. Any id is legal. */
 bool wal_has_group(const struct wal *wal, uint32_t id);
 uint32_t wal_group_count(const struct wal *wal);
@@ -283,7 +277,7 @@ uint64_t wal_pinned_bytes(const struct wal *wal, uint32_t group);
  * *last to the indexes of these entries. If the caller appends them again in this order, they are
  * copied to the current segment, and the old one can be deleted. The result changes when the batch
  * with the copies is written, so call this function once per batch. Returns false if no group
- * prevents a deletion. Never finds the entries of a dropped group. O(groups). */
+ * prevents a deletion. O(groups). */
 MUST_USE bool wal_find_pinning_group(const struct wal *wal, uint32_t *group, uint64_t *first,
                                      uint64_t *last);
 

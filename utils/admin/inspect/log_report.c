@@ -10,8 +10,6 @@ static void count_record(struct log_report *log, const struct wal_record *record
     if (record->group >= WAL_GROUPS_MAX)
         return;
     struct group_report *group = &log->groups[record->group];
-    if (record->kind == WAL_RECORD_DROP)
-        *group = (struct group_report){0};
     if ((size_t)record->kind >= RECORD_KINDS)
         return;
     group->records[record->kind]++;

@@ -1,8 +1,8 @@
 /* Compares the write-ahead log with a model while random records are written and random crashes
  * occur.
  *
- * The model stores the state of all groups after each batch. Groups are added, dropped and added
- * again. Batches are atomic and ordered. After a crash, the log must therefore equal the state
+ * The model stores the state of all groups after each batch. Groups are added meanwhile.
+ * Batches are atomic and ordered. After a crash, the log must therefore equal the state
  * after one of the batches. With appendfsync always, this is not earlier than the last batch that
  * was reported as durable. In the other modes, it is not earlier than the last synced batch. It is
  * never later than the last submitted batch. */
@@ -51,7 +51,7 @@ struct world {
     uint64_t now_us;        /* the time that the log sees */
     uint64_t seed_of_entry; /* makes each payload different */
     uint64_t opens, crashes, checks, truncations, copies, resets, fulls, cuts, stops;
-    uint64_t adds, drops, retirements;
+    uint64_t adds, retirements;
 };
 
 static uint64_t draw(struct world *world, uint64_t min, uint64_t max)
@@ -231,16 +231,6 @@ static void do_add(struct world *world, uint32_t number)
     world->adds++;
 }
 
-/* Sometimes the id is added again in the same batch. */
-static void do_drop(struct world *world, uint32_t number)
-{
-    world->now.groups[number] = (struct model_group){0};
-    wal_drop_group(world->box.wal, number);
-    world->drops++;
-    if (chance(world, 30))
-        do_add(world, number);
-}
-
 static void do_something(struct world *world)
 {
     uint32_t number = (uint32_t)prng_below(&world->prng, GROUPS);
@@ -251,8 +241,6 @@ static void do_something(struct world *world)
         return;
     if (!exists)
         do_add(world, number);
-    else if (what < 3)
-        do_drop(world, number);
     else if (what < 50)
         do_append(world, number);
     else if (what < 60)
@@ -503,13 +491,12 @@ static void random_logs_survive_random_crashes(void **state)
                   (unsigned long long)world->truncations, (unsigned long long)world->copies,
                   (unsigned long long)world->resets, (unsigned long long)world->fulls,
                   (unsigned long long)world->stops);
-    print_message("%llu groups added, %llu dropped, %llu segments deleted or reused\n",
-                  (unsigned long long)world->adds, (unsigned long long)world->drops,
-                  (unsigned long long)world->retirements);
+    print_message("%llu groups added, %llu segments deleted or reused\n",
+                  (unsigned long long)world->adds, (unsigned long long)world->retirements);
     if (runs >= 100)
         assert_true(world->cuts > 10 && world->copies > 100 && world->resets > 10 &&
                     world->fulls > 10 && world->stops > 10 && world->adds > 100 &&
-                    world->drops > 100 && world->retirements > 100);
+                    world->retirements > 100);
     mem_free(world->states);
     mem_free(world);
 }

@@ -331,11 +331,6 @@ static void invalid_records_are_refused_with_a_reason(void **state)
         const char *reason;
     } cases[] = {
         {{{.kind = WAL_RECORD_HARD, .group = 2}, {0}}, "the group does not exist"},
-        {{{.kind = WAL_RECORD_DROP, .group = 2}, {0}}, "the group does not exist"},
-        {{{.kind = WAL_RECORD_DROP}, {.kind = WAL_RECORD_DROP}}, "the group does not exist"},
-        {{{.kind = WAL_RECORD_DROP},
-          {.kind = WAL_RECORD_COPY, .entry_kind = ENTRY_NOOP, .index = 1, .term = 1}},
-         "the group does not exist"},
         {{{.kind = WAL_RECORD_ADD, .group = 5}, {.kind = WAL_RECORD_HARD, .group = 4}},
          "the group does not exist"},
         {{{.kind = WAL_RECORD_ADD, .group = 1}, {0}}, "the group is added, but exists already"},

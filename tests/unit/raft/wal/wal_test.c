@@ -700,7 +700,7 @@ static void opening_again_and_again_does_not_grow_the_log(void **state)
     assert_true(count_files(box, ".wal") <= 2);
 }
 
-/* ---- adding and dropping groups ---- */
+/* ---- adding groups ---- */
 
 static bool has_segment(const struct box *box, uint64_t number)
 {
@@ -758,84 +758,34 @@ static void an_added_group_takes_records_in_the_batch_that_adds_it(void **state)
     }
 }
 
-static void adding_and_dropping_a_group_are_synced_in_every_mode(void **state)
+static void adding_a_group_is_synced_in_every_mode(void **state)
 {
     struct box *box = *state;
     wal_set_sync_mode(box->wal, WAL_SYNC_NO);
     wal_add_group(box->wal, 3);
     box_settle(box);
     assert_int_equal(wal_synced_batch(box->wal), 1);
-    wal_drop_group(box->wal, 0);
-    box_settle(box);
-    assert_int_equal(wal_synced_batch(box->wal), 2);
     cut_power_and_open(box);
     assert_group_has_only_entries(box, 3, 0);
-    assert_group_is_absent(box, 0);
 }
 
-static void the_groups_outlast_the_segments_that_added_and_dropped_them(void **state)
+static void the_groups_outlast_the_segments_that_added_them(void **state)
 {
     struct box *box = *state;
     wal_add_group(box->wal, WAL_GROUPS_MAX - 1);
-    wal_drop_group(box->wal, 1);
     fill_and_compact(box, 20);
     assert_false(has_segment(box, 1));
     box_open(box);
     assert_int_equal(box->recovery->group_end, WAL_GROUPS_MAX);
     assert_group_has_only_entries(box, WAL_GROUPS_MAX - 1, 0);
-    assert_group_is_absent(box, 1);
+    assert_group_is_absent(box, 3);
     assert_group_is_absent(box, WAL_GROUPS_MAX);
-}
-
-static void a_dropped_group_keeps_no_segment(void **state)
-{
-    struct box *box = *state;
-    use_group(box, 2, 100);
-    assert_true(has_segment(box, 1));
-    wal_drop_group(box->wal, 2);
-    box_settle(box);
-    assert_false(has_segment(box, 3));
-    /* The last segment begins with the group, and has its entries without the earlier ones. */
-    box_open(box);
-    assert_group_is_absent(box, 2);
-    assert_int_equal(box->recovery->group_end, 2);
-}
-
-static void a_group_that_is_added_again_at_once_keeps_no_old_segment(void **state)
-{
-    struct box *box = *state;
-    use_group(box, 2, 100);
-    wal_drop_group(box->wal, 2);
-    wal_add_group(box->wal, 2);
-    box_settle(box);
-    assert_false(has_segment(box, 3));
-    assert_int_equal(wal_pinned_bytes(box->wal, 2), 0);
-    box_open(box);
-    assert_group_has_only_entries(box, 2, 0);
-}
-
-static void a_dropped_group_keeps_its_segments_until_the_drop_is_durable(void **state)
-{
-    struct box *box = *state;
-    use_group(box, 2, 100);
-    box_append(box, 0, 1, 1, 60);
-    assert_true(wal_submit(box->wal, box->worker));
-    wal_drop_group(box->wal, 2);
-    assert_true(box_run(box));
-    sim_disk_fail(box->disk, SIM_FAULT_WRITE_FULL, true);
-    box_settle(box); /* On a full disk, the log deletes all the segments that it can. */
-    assert_true(wal_is_full(box->wal));
-    sim_disk_fail(box->disk, SIM_FAULT_NONE, false);
-    cut_power_and_open(box);
-    assert_int_equal(box_group(box, 2)->hard.term, 9);
-    box_assert_entries(box, 2, 3, 100, 1, 500);
 }
 
 static void an_opening_lists_the_groups_as_they_were_before_the_next_batch(void **state)
 {
     struct box *box = *state;
     use_group(box, 2, 4);
-    wal_drop_group(box->wal, 2);
     wal_add_group(box->wal, 5);
     box_append(box, 5, 1, 1, SEGMENT); /* The batch begins the second segment. */
     assert_true(wal_submit(box->wal, box->worker));
@@ -848,76 +798,6 @@ static void an_opening_lists_the_groups_as_they_were_before_the_next_batch(void 
     box_assert_entries(box, 2, 3, 4, 1, 500);
 }
 
-static void a_group_that_is_added_again_inherits_nothing(void **state)
-{
-    struct box *box = *state;
-    /* Between the drop and the addition is nothing, a submission, a write, or a restart. */
-    for (int gap = 0; gap < 4; gap++) {
-        box_fini(box);
-        box_init(box, 3, SEGMENT);
-        box_open(box);
-        box_append_each(box, 0, 1, 1, 60); /* This entry keeps all segments. */
-        use_group(box, 1, 40);
-        box_append(box, 1, 3, 1, 500); /* a copy */
-        wal_drop_group(box->wal, 1);
-        if (gap == 1)
-            assert_true(wal_submit(box->wal, box->worker));
-        if (gap >= 2)
-            box_settle(box);
-        if (gap == 3)
-            box_open(box);
-        wal_add_group(box->wal, 1);
-        assert_int_equal(wal_last_index(box->wal, 1), 0);
-        /* These entries are no copies, although the dropped ones had the same index and term. */
-        for (uint64_t index = 1; index <= 4; index++)
-            box_append(box, 1, index, 1, 60);
-        (void)box_run(box);
-        box_settle(box);
-        assert_int_equal(wal_pinned_bytes(box->wal, 1), SEGMENT);
-        for (int i = 0; i < 2; i++) {
-            box_open(box);
-            assert_group_has_only_entries(box, 1, 4);
-        }
-    }
-}
-
-static void the_entries_of_a_dropped_group_are_not_reported_while_the_drop_waits(void **state)
-{
-    struct box *box = *state;
-    uint32_t group;
-    uint64_t first, last;
-    use_group(box, 1, 100);
-    assert_true(wal_find_pinning_group(box->wal, &group, &first, &last));
-    assert_true(wal_log_start_for_newest_segments(box->wal, 1) > 0);
-    wal_drop_group(box->wal, 1);
-    assert_false(wal_find_pinning_group(box->wal, &group, &first, &last));
-    wal_add_group(box->wal, 1);
-    for (int i = 0; i < 2; i++) { /* The batch collects, and then is in flight. */
-        assert_false(wal_find_pinning_group(box->wal, &group, &first, &last));
-        assert_int_equal(wal_log_start_for_newest_segments(box->wal, 1), 0);
-        assert_int_equal(wal_pinned_bytes(box->wal, 1), 0);
-        (void)wal_submit(box->wal, box->worker);
-    }
-    assert_true(box_run(box));
-}
-
-static void a_log_without_groups_is_not_taken_for_a_new_one(void **state)
-{
-    struct box *box = *state;
-    for (uint32_t id = 0; id < 3; id++)
-        wal_drop_group(box->wal, id);
-    box_settle(box);
-    for (int i = 0; i < 2; i++) {
-        box_open(box);
-        assert_false(box->recovery->fresh);
-        assert_true(box->recovery->group_end == 0 && wal_group_count(box->wal) == 0);
-    }
-    wal_add_group(box->wal, 1);
-    box_append_each(box, 1, 1, 2, 60);
-    box_open(box);
-    assert_group_has_only_entries(box, 1, 2);
-}
-
 /* With all groups, the opening is larger than five segments. */
 static void an_opening_larger_than_a_segment_does_not_keep_the_log_switching(void **state)
 {
@@ -928,10 +808,6 @@ static void an_opening_larger_than_a_segment_does_not_keep_the_log_switching(voi
         assert_true(box_run(box) && jobs < 20);
     box_open(box);
     assert_int_equal(wal_group_count(box->wal), WAL_GROUPS_MAX);
-    for (uint32_t id = 1; id < WAL_GROUPS_MAX; id++)
-        wal_drop_group(box->wal, id);
-    box_settle(box);
-    assert_int_equal(wal_size_bytes(box->wal) - wal_spares_size(box->wal), SEGMENT);
 }
 
 static void the_room_of_a_log_does_not_include_its_next_opening(void **state)
@@ -1161,15 +1037,9 @@ int main(void)
         TEST(spare_files_of_a_deleted_log_are_not_replayed),
         TEST(opening_again_and_again_does_not_grow_the_log),
         TEST(an_added_group_takes_records_in_the_batch_that_adds_it),
-        TEST(adding_and_dropping_a_group_are_synced_in_every_mode),
-        TEST(the_groups_outlast_the_segments_that_added_and_dropped_them),
-        TEST(a_dropped_group_keeps_no_segment),
-        TEST(a_group_that_is_added_again_at_once_keeps_no_old_segment),
-        TEST(a_dropped_group_keeps_its_segments_until_the_drop_is_durable),
+        TEST(adding_a_group_is_synced_in_every_mode),
+        TEST(the_groups_outlast_the_segments_that_added_them),
         TEST(an_opening_lists_the_groups_as_they_were_before_the_next_batch),
-        TEST(a_group_that_is_added_again_inherits_nothing),
-        TEST(the_entries_of_a_dropped_group_are_not_reported_while_the_drop_waits),
-        TEST(a_log_without_groups_is_not_taken_for_a_new_one),
         TEST(an_opening_larger_than_a_segment_does_not_keep_the_log_switching),
         TEST(the_room_of_a_log_does_not_include_its_next_opening),
         TEST(a_full_disk_keeps_the_batch_and_a_retry_writes_all_of_it),
