@@ -6,6 +6,7 @@
 #include "exec/state/effects.h"
 #include "exec/state/loan.h"
 #include "node/internal.h"
+#include "raft/group/split.h"
 #include "router/forward/forward_server.h"
 #include "router/forward/links.h"
 #include "router/forward/origin.h"
@@ -20,11 +21,11 @@ void node_open_forwarding(struct node *node)
         .transport = node->transport,
         .node = node_id(node),
         .incarnation = node->options.seed | 1, /* 0 is not a valid number of a process */
-        .shard_count = node->shard_count,
+        .shard_count = node->replicas.shard_count,
         .timeout_us = (uint64_t)node->config->forward_timeout_ms * 1000,
     };
     node->origin = origin_new(&options);
-    node->forward_server = forward_server_new(node->transport, node->shard_count);
+    node->forward_server = forward_server_new(node->transport, node->replicas.shard_count);
     exec_set_origin(node->exec, node->origin);
     server_set_forward_server(node->server, node->forward_server);
     server_set_origin(node->server, node->origin);
@@ -36,8 +37,8 @@ void node_open_forwarding(struct node *node)
         .node = node_id(node),
     };
     node->forward_links = forward_links_new(&links);
-    if (node->shard_count > 1)
-        exec_connect_transactions(node->exec, links.rpc);
+    /* Also with one shard, because other nodes may apply the first split earlier. */
+    exec_connect_transactions(node->exec, links.rpc);
 }
 
 /* To be called after the server and exec were freed, because both use the origin node. */
@@ -58,7 +59,7 @@ void node_close_forwarding(struct node *node)
 /* With one shard, the log alone orders all writes. */
 static void exchange_causal_time(struct node *node)
 {
-    if (node->shard_count > 1)
+    if (node->replicas.shard_count > 1)
         exec_advance_causal_time(
             node->exec, transport_exchange_time(node->transport, exec_causal_time_us(node->exec)));
 }
@@ -69,8 +70,7 @@ void node_send_forwarded(struct node *node)
         return;
     exchange_causal_time(node);
     forward_links_send(node->forward_links);
-    if (node->shard_count > 1)
-        exec_send_transaction_messages(node->exec);
+    exec_send_transaction_messages(node->exec);
 }
 
 static struct origin_trouble find_trouble(const struct node *node, const struct shard *shard)
@@ -94,6 +94,7 @@ void node_update_forwarding(struct node *node)
     ACTIVE_SET_FOR_EACH(&node->replicas, id) {
         struct shard *shard = node_shard(node, id);
         uint64_t term = shard_may_execute(shard) ? shard_lead_term(shard) : 0;
+        forward_server_set_slots_version(node->forward_server, id, shard_slots_version(shard));
         forward_server_set_leadership(node->forward_server, id, term);
         origin_set_leader(node->origin, id, shard_leader(shard), shard_term(shard));
         struct bytes sample = forward_server_get_reads(node->forward_server, id);

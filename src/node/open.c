@@ -4,10 +4,12 @@
 
 #include "base/os/disk_read_only.h"
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "commands/core/foreign_names.h"
 #include "commands/registry/register.h"
 #include "data/keyspace/head_row.h"
 #include "exec/commands/register.h"
+#include "base/util/steps.h"
 #include "exec/exec.h"
 #include "exec/exec_metrics.h"
 #include "exec/leadership.h"
@@ -114,6 +116,19 @@ static bool is_replica(void *context)
 
 /* ---- recovery ---- */
 
+/* The log must have a group for each shard of the first start, and for each child up to its newest
+ * one, because the votes of a missing group are lost. */
+static bool check_wal_groups(const struct node *node, struct buf *error)
+{
+    for (uint32_t id = 0; id < node->config->shards || id < wal_group_count(node->wal); id++) {
+        if (wal_has_group(node->wal, id))
+            continue;
+        buf_printf(error, "%s: the log lacks shard %u", node->directory.wal_dir, id);
+        return false;
+    }
+    return true;
+}
+
 /* Opens and reads the write-ahead log. If the log is damaged, the start fails. A torn tail is cut
  * off and reported in the server log. */
 static bool open_wal(struct node *node, struct wal_recovery **recovery, struct buf *error)
@@ -125,7 +140,7 @@ static bool open_wal(struct node *node, struct wal_recovery **recovery, struct b
     uint64_t segment_size = node->limits.health.segment_size;
     struct wal_options options = {
         .dir = node->directory.wal_dir,
-        .group_count = node->shard_count,
+        .group_count = node->replicas.shard_count,
         /* On a full disk LevelDB needs the remaining space to open. */
         .segment_size = health_found_full_disk(node->health) ? SEGMENT_SIZE_FULL : segment_size,
         .sync = node->limits.sync,
@@ -142,7 +157,7 @@ static bool open_wal(struct node *node, struct wal_recovery **recovery, struct b
     node->directory.has_lost_promises = err == WAL_GONE || err == WAL_DAMAGED;
     if (node->directory.has_lost_promises && node->directory.identity.members.count != 1)
         shard_append_repair_command(node_id(node), error);
-    return err == WAL_OK &&
+    return err == WAL_OK && check_wal_groups(node, error) &&
            (journal == NULL || wal_make_volatile(node->wal, journal, *recovery, error));
 }
 
@@ -159,7 +174,7 @@ static bool may_have_other_members(const struct node *node, const struct wal_rec
                                    uint32_t id)
 {
     struct members marked;
-    const struct buf *bytes = &recovery->groups[id].members;
+    const struct buf *bytes = &wal_recovery_group(recovery, id)->members;
     return node->directory.identity.members.count != 1 ||
            (bytes->size > 0 && members_decode(buf_bytes(bytes), &marked) && marked.count > 1);
 }
@@ -182,10 +197,10 @@ static struct shard_options make_shard_options(struct node *node, struct wal_rec
         .store_id = node->directory.identity.store_id,
         .seed = node->options.seed + id,
         .wal = node->wal,
-        .recovered = &recovery->groups[id],
+        .recovered = wal_recovery_group(recovery, id),
         .wal_is_fresh = recovery->fresh,
         .has_others = may_have_other_members(node, recovery, id),
-        .tail_max = node->limits.log_tail / node->shard_count,
+        .tail_max = node->limits.log_tail / node->replicas.shard_count,
         .apply_backlog_max = node->limits.backlog_max,
         .boot_us = node->now.boot_us,
         .wall_us = node->now.wall_us,
@@ -198,17 +213,50 @@ static struct shard_options make_shard_options(struct node *node, struct wal_rec
                 .identity = node->directory.identity.cluster_id,
                 .shard = id,
                 .due_ms = head_row_earliest_expiry_ms,
-                .write_buffer_size =
-                    clamp(WRITE_BUFFER_SUM / node->shard_count, WRITE_BUFFER_MIN, WRITE_BUFFER_MAX),
-                .busy_memtable_size_max = busy_memtable_sum(node) / node->shard_count,
-                .open_files_max = (uint32_t)clamp(NODE_OPEN_FILES_SUM / node->shard_count,
+                .write_buffer_size = clamp(WRITE_BUFFER_SUM / node->replicas.shard_count,
+                                           WRITE_BUFFER_MIN, WRITE_BUFFER_MAX),
+                .busy_memtable_size_max = busy_memtable_sum(node) / node->replicas.shard_count,
+                .open_files_max = (uint32_t)clamp(NODE_OPEN_FILES_SUM / node->replicas.shard_count,
                                                   OPEN_FILES_MIN, NODE_OPEN_FILES_SUM),
                 /* The first generation is created together with the log. If it is missing later,
                    rows were lost (L4). */
-                .create = recovery->groups[id].hard.term == 0,
+                .create = wal_recovery_group(recovery, id)->hard.term == 0,
                 .members = members,
             },
     };
+}
+
+/* The child of a split gets its first rows and members from a clone or a snapshot. Until then it
+ * is like a member that has lost its rows, even on a single node. */
+static void begin_as_child(struct shard_options *options, struct buf *no_members)
+{
+    buf_clear(no_members);
+    members_append(no_members, &(struct members){0});
+    options->wal_is_fresh = options->store.create = false;
+    options->has_others |= options->recovered->base.index == 0;
+    options->store.members = buf_bytes(no_members);
+}
+
+struct shard *node_open_child(struct node *node, uint32_t id)
+{
+    struct buf dir = {0}, members = {0}, error = {0};
+    struct wal_recovery none = {0};
+    bool is_new = !wal_has_group(node->wal, id);
+    if (is_new)
+        DURABLE_STEP_VOID(group_put, wal_add_group(node->wal, id));
+    struct shard_options options = make_shard_options(node, is_new ? &none : node->early_children,
+                                                      id, bytes_of(NULL, 0), &dir);
+    begin_as_child(&options, &members);
+    options.is_new = is_new;
+    struct shard *shard;
+    if (!shard_open(&shard, &options, &error))
+        log_write_limited(node->log, node->now.boot_us, LOG_LEVEL_WARNING,
+                          "Shard %u: cannot be opened: %.*s", id, (int)error.size,
+                          (const char *)error.data);
+    buf_free(&dir);
+    buf_free(&members);
+    buf_free(&error);
+    return shard;
 }
 
 /* A volatile shard begins with the rows of the journal. Without a term, it has promised nothing. */
@@ -253,22 +301,25 @@ static bool open_next_shard(struct node *node, struct shard_openings *openings, 
 /* Simulators need a fixed order. On a full disk, LevelDB has room for one opening at most. */
 static int count_opening_threads(const struct node *node)
 {
-    if (!node->options.has_threads || node->shard_count == 1 ||
+    if (!node->options.has_threads || node->replicas.shard_count == 1 ||
         health_found_full_disk(node->health))
         return 0;
-    return node->shard_count < OPENING_THREADS ? (int)node->shard_count : OPENING_THREADS;
+    return node->replicas.shard_count < OPENING_THREADS ? (int)node->replicas.shard_count
+                                                        : OPENING_THREADS;
 }
 
 static bool open_each_shard(struct node *node, struct wal_recovery *recovery, struct buf *error)
 {
-    uint32_t count = node->shard_count;
+    uint32_t count = node->replicas.shard_count = wal_group_count(node->wal);
     struct shard_options *options = mem_alloc(count * sizeof(*options));
-    struct buf *dirs = mem_zero(count * sizeof(*dirs)), members = {0};
+    struct buf *dirs = mem_zero(count * sizeof(*dirs)), members = {0}, no_members = {0};
     members_append(&members, &node->directory.identity.members);
     for (uint32_t id = 0; id < count; id++) {
         options[id] = make_shard_options(node, recovery, id, buf_bytes(&members), &dirs[id]);
         if (node->directory.journal != NULL)
             begin_with_journal(&node->directory, &options[id]);
+        if (id >= node->config->shards)
+            begin_as_child(&options[id], &no_members);
     }
     struct shard_openings *openings =
         shard_openings_begin(options, count, count_opening_threads(node), node->options.measure_us);
@@ -279,6 +330,7 @@ static bool open_each_shard(struct node *node, struct wal_recovery *recovery, st
     for (uint32_t id = 0; id < count; id++)
         buf_free(&dirs[id]);
     buf_free(&members);
+    buf_free(&no_members);
     mem_free(dirs);
     mem_free(options);
     return is_open;
@@ -296,23 +348,27 @@ static bool open_shards(struct node *node, struct wal_recovery *recovery, uint64
         .node_id = node_id(node),
         .start_us = start_us,
     });
-    if (!open_each_shard(node, recovery, error))
+    if (!open_each_shard(node, recovery, error) || !node_restore_slot_table(node, error))
         return false;
     if (node->options.measure_us != NULL)
         shard_open_tables(&node->replicas, OPEN_TABLES_US, node->options.measure_us);
-    if (node->shard_count > 1)
+    if (node->replicas.shard_count > 1)
         active_set_attach(&node->replicas);
     node->replicas.backlog_excess_max = node->limits.backlog_excess_max;
     return true;
 }
 
 /* Opens the log and the shards. The recovered log is freed afterwards: each shard has taken what it
- * needs, and the content can be as large as the log. */
+ * needs, and the content can be as large as the log. Only children that open later still need it.
+ */
 static bool recover(struct node *node, uint64_t start_us, struct buf *error)
 {
     struct wal_recovery *recovery = NULL;
     bool is_open = open_wal(node, &recovery, error) && open_shards(node, recovery, start_us, error);
-    wal_recovery_free(recovery);
+    if (is_open && wal_group_count(node->wal) > node->replicas.shard_count)
+        node->early_children = recovery;
+    else
+        wal_recovery_free(recovery);
     return is_open;
 }
 
@@ -348,7 +404,7 @@ static void open_workers(struct node *node)
     workers_open(&node->workers, (int)node->config->reader_threads,
                  node->options.has_threads ? node->wake.fd : -1);
     REPLICAS_FOR_EACH(&node->replicas, id)
-        shard_set_helper(node_shard(node, id), node->workers.readers, node->options.long_work_min);
+        node_set_shard_helper(node, node_shard(node, id));
 }
 
 /* ---- components ---- */
@@ -434,9 +490,10 @@ static void open_upgrade(struct node *node)
 static void handle_installed_snapshot(void *context, uint32_t shard, uint64_t index,
                                       struct bytes rows)
 {
-    const struct node *node = context;
-    ASSERT(shard < node->shard_count && index > 0);
+    struct node *node = context;
+    ASSERT(shard < node->replicas.shard_count && index > 0);
     leadership_handle_snapshot(node->exec, shard, index, rows);
+    node_follow_splits(node);
     server_empty_outbox(node->server);
 }
 
@@ -450,6 +507,7 @@ static void open_snapshots(struct node *node)
         .readers = node->workers.readers,
         .store_worker = node->workers.store,
         .installed = handle_installed_snapshot,
+        .child_keeps = catalog_child_keeps,
         .context = node,
     };
     node->snapshots = snapshots_new(&options);
@@ -738,22 +796,23 @@ static bool open_components(struct node *node, struct buf *error)
     if (!create_command_table(node, error) ||
         !directory_open(&node->directory, &node->options, error))
         return false;
-    limits_init(&node->limits, node->config, node->directory.disk_size);
+    limits_init(&node->limits, node->config, &node->replicas, node->directory.disk_size);
     if (!node_import_if_alone(node, error))
         return false;
     if (!open_loop(node, error) || !node_open_peers(node, error) || !node_join_cluster(node, error))
         return false;
-    slot_map_init(&node->slot_map, node->shard_count,
+    slot_map_init(&node->slot_map, node->replicas.shard_count,
                   slot_rules_if_any(&node->directory.identity.slot_rules));
     ports_set_start_phase(node->ports, "is reading its log and opening its shards");
     open_health(node);
     if (!recover(node, start_us, error) || !directory_record_log(&node->directory, error))
         return false;
+    node_divide_limits(node); /* Splits may have added shards since the first start. */
     if (shard_members(node_shard(node, 0))->count == 1 &&
         !shard_has_lost_rows(node_shard(node, 0)) &&
         !directory_check_single_node(&node->directory, error))
         return false;
-    node->published = mem_zero(node->shard_count * sizeof(*node->published));
+    node->published = stable_array_new(SHARD_SET_MAX, sizeof(*node->published));
     open_membership(node);
     open_upgrade(node);
     /* Only turns use the workers. */
@@ -801,7 +860,7 @@ static bool try_open(struct node **out, const struct node_options *options, stru
     node->config = options->config;
     node->log = options->log;
     node->ports = ports;
-    node->shard_count = node->replicas.shard_count = (uint32_t)options->config->shards;
+    node->replicas.shard_count = (uint32_t)options->config->shards;
     node->now = options->read_clocks(options->clock_context);
     if (!open_components(node, error)) {
         *rejoins = directory_prepare_rejoin(&node->directory, error);

@@ -203,7 +203,7 @@ static void flush_shards(struct node *node)
      * many such shards would take too long. */
     bool is_long = wal_size_bytes(node->wal) - wal_spares_size(node->wal) > wal_max &&
                    wal_find_pinning_group(node->wal, &pinning, &first, &last);
-    ASSERT(!is_long || pinning < node->shard_count);
+    ASSERT(!is_long || pinning < node->replicas.shard_count);
     /* On a full disk a flush frees space, because the log of flushed entries can be deleted. */
     enum store_pace pace = find_store_pace(node);
     bool is_wanted = is_last || exec_wants_flush(node->exec) || pace == STORE_PACE_SCARCE;
@@ -233,7 +233,7 @@ static void deactivate_shards(struct node *node)
         return;
     exec_deactivate_shards(node->exec);
     active_set_end_turn(node->replicas.active_set);
-    for (uint32_t id = 0; !node->options.has_threads && id < node->shard_count; id++) {
+    for (uint32_t id = 0; !node->options.has_threads && id < node->replicas.shard_count; id++) {
         if (shard_set_has(&node->replicas.active_set->active, id))
             continue;
         active_set_check_idle(node->replicas.active_set, id);
@@ -304,6 +304,7 @@ static void record_turn_duration(struct node *node, uint64_t begin_us)
 static void apply_entries(struct node *node)
 {
     exec_apply_entries(node->exec);
+    node_follow_splits(node);
     server_empty_outbox(node->server);
 }
 
@@ -341,6 +342,8 @@ enum node_state node_turn(struct node *node, struct net_events events)
     node_update_forwarding(node);
     exec_begin_turn(node->exec, node->now);
     apply_entries(node);
+    if (node->failure != NULL)
+        return NODE_FAILED;
     node_confirm_users(node);
     ports_update(node->ports, stopping_phase(node->stopping) != STOPPING_NOT_YET);
     server_execute(node->server, node->now);
@@ -396,7 +399,7 @@ void node_request_shutdown(struct node *node)
 const char *node_failure(const struct node *node)
 {
     const char *text;
-    return wal_failed(node->wal, &text) ? text : NULL;
+    return wal_failed(node->wal, &text) ? text : node->failure;
 }
 
 size_t node_waiting_jobs(const struct node *node)

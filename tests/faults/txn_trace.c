@@ -58,7 +58,7 @@ static void tell_rows(uint32_t shard, struct bytes rows)
 
 static void tell_new_entries(void)
 {
-    for (uint32_t id = 0; trace.node != NULL && id < trace.node->shard_count; id++) {
+    for (uint32_t id = 0; trace.node != NULL && id < trace.node->replicas.shard_count; id++) {
         struct shard *shard = node_shard(trace.node, id);
         while (trace.applied[id] < shard_applied_index(shard)) {
             const struct entry *entry = entry_log_at(&shard->log, ++trace.applied[id]);
@@ -118,6 +118,6 @@ int main(int argc, char **argv)
         return 2;
     }
     setvbuf(stdout, NULL, _IOLBF, 0);
-    cluster_run(seed, false, false, false, MODE_TRANSACTIONS);
+    cluster_run(seed, false, (struct cluster_kind){.mode = MODE_TRANSACTIONS});
     return 0;
 }

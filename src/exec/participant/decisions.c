@@ -9,6 +9,7 @@
 #include "base/util/hash_index.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
+#include "base/util/stable_array.h"
 #include "exec/catalog/owner.h"
 #include "exec/state/open_entry.h"
 #include "exec/state/state.h"
@@ -54,24 +55,27 @@ struct decisions {
     struct list all, withheld;
     struct doubt doubts[DOUBTS_MAX];
     uint64_t deletable_count;
-    struct list deletable[]; /* for each shard, the oldest first */
+    struct list *deletable; /* for each shard, the oldest first */
 };
 
 struct decisions *decisions_new(struct exec *exec, struct txn_wire *wire,
                                 const struct participants_coordinators *coordinators,
                                 struct dependencies *dependencies)
 {
-    struct decisions *decisions =
-        mem_zero(sizeof(*decisions) + exec->shard_count * sizeof(*decisions->deletable));
+    struct decisions *decisions = mem_zero(sizeof(*decisions));
+    decisions->deletable = stable_array_new(EXEC_SHARDS_MAX, sizeof(*decisions->deletable));
     decisions->exec = exec;
     decisions->wire = wire;
     decisions->dependencies = dependencies;
     decisions->coordinators = coordinators;
     list_init(&decisions->all);
     list_init(&decisions->withheld);
-    for (uint32_t id = 0; id < exec->shard_count; id++)
-        list_init(&decisions->deletable[id]);
     return decisions;
+}
+
+void decisions_add_shard(struct decisions *decisions, uint32_t shard)
+{
+    list_init(&decisions->deletable[shard]);
 }
 
 static void set_state(struct decisions *decisions, struct decision *decision,
@@ -104,6 +108,7 @@ void decisions_free(struct decisions *decisions)
     while (!list_is_empty(&decisions->all))
         free_decision(decisions, CONTAINER_OF(decisions->all.next, struct decision, link));
     hash_index_fini(&decisions->by_id);
+    stable_array_free(decisions->deletable);
     mem_free(decisions);
 }
 
@@ -207,15 +212,15 @@ static void report(struct decisions *decisions, struct decision *decision)
         set_state(decisions, decision, DECISION_DELETABLE);
 }
 
-/* Positions of shards that do not exist are left out (L11). */
-static void set_positions(const struct decisions *decisions, struct decision *decision,
-                          struct bytes positions, uint64_t index)
+/* Positions of shards that cannot exist are left out (L11). Others may come from a split that this
+ * node has not applied yet, and the D row must stay until they have finished. */
+static void set_positions(struct decision *decision, struct bytes positions, uint64_t index)
 {
     struct txn_position position;
     buf_clear(&decision->unfinished);
     buf_clear(&decision->positions);
     while (txn_position_next(&positions, &position)) {
-        if (position.shard < decisions->exec->shard_count)
+        if (position.shard < EXEC_SHARDS_MAX)
             txn_position_append(&decision->unfinished, position);
     }
     buf_append(&decision->positions, buf_bytes(&decision->unfinished));
@@ -274,7 +279,7 @@ void decisions_propose(struct decisions *decisions, struct txn_id id, struct byt
     struct decision *decision = add_decision(decisions, id);
     if (!NODE_MUTANT(txn_report_before_commit))
         return;
-    set_positions(decisions, decision, positions, es->cache->open_index);
+    set_positions(decision, positions, es->cache->open_index);
     report(decisions, decision);
 }
 
@@ -284,7 +289,7 @@ void decisions_apply_put(struct decisions *decisions, struct txn_id id, struct b
     struct exec *exec = decisions->exec;
     struct decision *decision = find_decision(decisions, id);
     decision = decision != NULL ? decision : add_decision(decisions, id);
-    set_positions(decisions, decision, positions, index);
+    set_positions(decision, positions, index);
     set_state(decisions, decision, DECISION_REPORTED);
     if (id.shard == 0)
         decision->rollout = catalog_owner_track_rollout(exec->catalog_owner, exec->now.boot_us);

@@ -26,6 +26,15 @@ static struct participant *participant_of_link(const struct list *link)
     return CONTAINER_OF(link, struct participant, link);
 }
 
+bool participants_use_shard(const struct participants *participants, const struct exec_shard *es)
+{
+    for (const struct list *at = participants->all.next; at != &participants->all; at = at->next) {
+        if (shard_of_participant(participant_of_link(at)) == es)
+            return true;
+    }
+    return false;
+}
+
 /* ---- messages ---- */
 
 static void answer(const struct participants *participants, uint64_t node,
@@ -59,12 +68,17 @@ static bool is_addressed(const struct participant *participant, uint64_t node,
            (participant->term == message->term || NODE_MUTANT(txn_new_leader_prepares));
 }
 
+static bool admits_participant(const struct exec_shard *es)
+{
+    return exec_leads(es) && !es->locks.refuses_participants;
+}
+
 static bool handle_step(struct participants *participants, uint64_t node,
                         const struct txn_message *message)
 {
     struct participant *participant = participant_find(participants, message->id, message->shard);
     bool may_create = participant == NULL &&
-                      exec_leads(&participants->exec->shards[message->shard]) &&
+                      admits_participant(&participants->exec->shards[message->shard]) &&
                       (message->term == 0 || NODE_MUTANT(txn_new_leader_prepares));
     if (may_create) {
         participant = create_participant(participants, node, message);
@@ -173,12 +187,28 @@ static bool handle_outcome(struct participants *participants, uint64_t node,
     return true;
 }
 
+/* The sender has applied a split that this node has not. A coordinator has no timeout, so its
+ * requests are refused. All other messages are repeated. Returns false if no split explains it. */
+static bool handle_message_of_unknown_shard(const struct participants *participants, uint64_t node,
+                                            const struct txn_message *message)
+{
+    if (message->shard >= EXEC_SHARDS_MAX || message->id.shard >= EXEC_SHARDS_MAX)
+        return false;
+    struct txn_message refusal = {.kind = message->kind == TXN_STEP ? TXN_RESULT : TXN_VOTE,
+                                  .id = message->id,
+                                  .shard = message->shard,
+                                  .status = TXN_LOST};
+    if (message->kind == TXN_STEP || message->kind == TXN_PREPARE)
+        (void)txn_wire_send(participants->wire, node, &refusal);
+    return true;
+}
+
 static bool handle_message(void *ctx, uint64_t node, const struct txn_message *message)
 {
     struct participants *participants = ctx;
     if (message->shard >= participants->exec->shard_count ||
         message->id.shard >= participants->exec->shard_count)
-        return false;
+        return handle_message_of_unknown_shard(participants, node, message);
     switch (message->kind) {
     case TXN_STEP:
         return handle_step(participants, node, message);
@@ -237,6 +267,11 @@ struct participants *participants_new(struct exec *exec, struct txn_wire *wire,
     txn_wire_set_participants(
         wire, (struct txn_receiver){handle_message, handle_link_down, participants});
     return participants;
+}
+
+void participants_add_shard(struct participants *participants, uint32_t shard)
+{
+    decisions_add_shard(participants->decisions, shard);
 }
 
 void participants_free(struct participants *participants)

@@ -32,6 +32,7 @@ struct participants_coordinators {
  * exec->participants. From there, the phases of the turn call the participants themselves. */
 struct participants *participants_new(struct exec *exec, struct txn_wire *wire,
                                       struct participants_coordinators coordinators);
+void participants_add_shard(struct participants *participants, uint32_t shard);
 /* NULL is legal. To be called before the tasks and the state of exec are freed. */
 void participants_free(struct participants *participants);
 
@@ -66,6 +67,9 @@ participants_commit(struct participants *participants,
  * of the command that `c` is about to execute. The task must then be undone, and start again as a
  * transaction. */
 bool participants_lock_key_of_call(const struct exec_shard *es, const struct call *c);
+
+/* Returns whether any participant belongs to the shard. O(participants). */
+bool participants_use_shard(const struct participants *participants, const struct exec_shard *es);
 
 /* ---- for the phases of a turn ---- */
 

@@ -2,6 +2,7 @@
 
 #include "base/codec/fields.h"
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "exec/background/background.h"
 #include "exec/warm/key_uses.h"
 #include "router/forward/read_sample.h"
@@ -81,12 +82,12 @@ static enum rpc_outcome answer_request(void *ctx, const struct rpc_message *requ
     struct key_uses_cursor cursor = read_cursor(&fields);
     struct key_uses_filter filter = {.idle_max = read_u32(&fields), .score_max = UINT64_MAX};
     uint64_t last_stamp = read_u64(&fields);
-    if (!fields_are_complete(&fields) || shard >= exec->shard_count ||
+    if (!fields_are_complete(&fields) || shard >= EXEC_SHARDS_MAX ||
         !key_uses_cursor_is_valid(cursor))
         return RPC_MALFORMED;
-    const struct exec_shard *es = &exec->shards[shard];
+    const struct exec_shard *es = shard < exec->shard_count ? &exec->shards[shard] : NULL;
     put_u64(answer, number);
-    if (!exec_leads(es) || exec_is_lent(es))
+    if (es == NULL || !exec_leads(es) || exec_is_lent(es))
         return RPC_ANSWERED;
     if (is_at_beginning(cursor) && filter.idle_max != UINT32_MAX &&
         last_stamp == background_use_stamp(es))
@@ -263,7 +264,7 @@ struct leader_uses *leader_uses_new(struct exec *exec, struct rpc *rpc, struct p
                                                .on_link = handle_link};
     struct leader_uses *uses = mem_zero(sizeof(*uses));
     *uses = (struct leader_uses){.exec = exec, .rpc = rpc, .preloader = preloader};
-    uses->passes = mem_zero(exec->shard_count * sizeof(*uses->passes));
+    uses->passes = stable_array_new(EXEC_SHARDS_MAX, sizeof(*uses->passes));
     rpc_register(rpc, RPC_KEY_USES, &handler, uses);
     return uses;
 }
@@ -273,6 +274,6 @@ void leader_uses_free(struct leader_uses *uses)
     if (uses == NULL)
         return;
     buf_free(&uses->slice.uses);
-    mem_free(uses->passes);
+    stable_array_free(uses->passes);
     mem_free(uses);
 }

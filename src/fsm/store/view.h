@@ -6,7 +6,8 @@
  *   a LevelDB snapshot
  *
  * The snapshot may or may not contain the flush that was in progress. The result is the same,
- * because the second layer hides all rows of that flush.
+ * because the second layer hides all rows of that flush. A view lacks the rows that are foreign at
+ * its log time.
  *
  *   new -> (begin_job -> read, pause -> end_job)* -> free
  *

@@ -12,6 +12,7 @@
 #include "ops/archive/stream.h"
 #include "ops/cluster/cluster_state.h"
 #include "ops/cut/watermarks.h"
+#include "raft/group/split.h"
 #include "server/access/denials.h"
 #include "server/request/finish.h"
 #include "server/session/session.h"
@@ -104,7 +105,7 @@ static void add_changes(struct changes_wait *wait, uint64_t time_us, const struc
 static bool has_lost_rows(const struct cluster_state *cluster)
 {
     REPLICAS_FOR_EACH(cluster->replicas, id) {
-        if (shard_has_lost_rows(cluster_shard(cluster, id)))
+        if (shard_needs_rows_of_others(cluster->replicas, id))
             return true;
     }
     return false;

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/codec/rows.h"
+#include "base/codec/slot_rules.h"
 #include "base/util/endian.h"
 #include "base/util/mem.h"
 #include "commands/core/call.h"
@@ -12,7 +13,6 @@
 #include "fsm/store/meta.h"
 #include "ops/archive/archive.h"
 #include "ops/backup/export.h"
-#include "raft/membership/slot_setting.h"
 #include "server/access/denials.h"
 #include "server/request/finish.h"
 #include "server/session/session.h"
@@ -74,20 +74,10 @@ static void reply_members(struct reply *reply, const struct cluster_state *clust
     buf_free(&address);
 }
 
-/* Replies the slot rules for a restore into several shards. One shard has no rules, so this node
- * names those with which it would create such a cluster. */
 static void reply_slot_rules(struct reply *reply, const struct cluster_state *cluster)
 {
-    const struct config *config = cluster->config;
-    struct slot_rules rules = cluster->identity->slot_rules;
-    struct slot_setting setting;
     struct buf text = {0};
-    if (cluster->replicas->shard_count == 1 &&
-        slot_setting_parse((const char *const *)config->key_groups.items, config->key_groups.count,
-                           config->cluster_enabled, &setting, &text))
-        rules = slot_setting_choose(&setting, 2);
-    buf_clear(&text);
-    slot_rules_append(&text, &rules);
+    slot_rules_append(&text, &cluster->identity->slot_rules);
     reply_bulk(reply, buf_bytes(&text));
     buf_free(&text);
 }
@@ -105,8 +95,8 @@ static void reply_cut(struct reply *reply, const struct cluster_state *cluster,
     reply_bulk_string(reply, "archive");
     reply_int(reply, archive_refusal(cluster->archive) == NULL);
     reply_bulk_string(reply, "indexes");
-    reply_array(reply, cluster->replicas->shard_count);
-    for (uint32_t shard = 0; shard < cluster->replicas->shard_count; shard++)
+    reply_array(reply, backup_export_shard_count(export));
+    for (uint32_t shard = 0; shard < backup_export_shard_count(export); shard++)
         reply_int(reply, (int64_t)backup_export_last_index(export, shard));
     reply_bulk_string(reply, "members");
     reply_members(reply, cluster, has_tls);
@@ -228,7 +218,7 @@ static void base_command(struct call *c)
         call_error(c, "ERR syntax error");
         return;
     }
-    uint32_t count = ((const struct backups *)call_context(c))->cluster->replicas->shard_count;
+    uint32_t count = backup_export_shard_count(export);
     int64_t shard = 0;
     if (c->argc == 4 && !call_parse_int_range(c, 2, 0, count - 1, &shard, "ERR no such shard"))
         return;
@@ -249,10 +239,10 @@ static bool parse_indexes(struct call *c, uint64_t *indexes)
 
 static void log_command(struct call *c)
 {
-    uint32_t count = ((const struct backups *)call_context(c))->cluster->replicas->shard_count;
     struct backup_export *export = find_export_for_stream(c);
     if (export == NULL)
         return;
+    uint32_t count = backup_export_shard_count(export);
     uint64_t *indexes = mem_alloc(count * sizeof(*indexes));
     if ((uint32_t)c->argc - 2 != count) {
         call_error(c, "ERR one index is needed for each of the %" PRIu32 " shards", count);

@@ -46,9 +46,17 @@ static bool has_known_leader(const struct cluster_state *cluster, uint32_t shard
     return shard_leader(cluster_shard(cluster, shard)) != 0;
 }
 
+/* Clients fail if a slot has no master. So a shard that a split has just added shows the members of
+ * shard 0, which it will have, too. */
+static const struct members *members_of_shard(const struct cluster_state *cluster, uint32_t shard)
+{
+    const struct shard *replica = cluster_shard(cluster, shard);
+    return shard_awaits_first_rows(replica) ? cluster_members(cluster) : shard_members(replica);
+}
+
 static bool is_member_of_shard(const struct cluster_state *cluster, uint32_t shard, uint64_t id)
 {
-    return members_find(shard_members(cluster_shard(cluster, shard)), id) != NULL;
+    return members_find(members_of_shard(cluster, shard), id) != NULL;
 }
 
 /* Returns the master of a shard, which is its leader. During an election, returns this node,
@@ -58,7 +66,7 @@ static uint64_t master_of_shard(const struct cluster_state *cluster, uint32_t sh
 {
     uint64_t last = shard_last_leader(cluster_shard(cluster, shard)),
              own = cluster->identity->node_id;
-    const struct members *members = shard_members(cluster_shard(cluster, shard));
+    const struct members *members = members_of_shard(cluster, shard);
     /* A new node can know the leader before its log names any member. */
     if (members->count == 0)
         return 0;
@@ -131,7 +139,7 @@ static void reply_slots_node(const struct cluster_state *cluster, struct call *c
 static uint32_t list_voters(const struct cluster_state *cluster, uint32_t shard,
                             struct members *out)
 {
-    const struct members *members = shard_members(cluster_shard(cluster, shard));
+    const struct members *members = members_of_shard(cluster, shard);
     uint64_t leader = master_of_shard(cluster, shard);
     *out = (struct members){0};
     for (uint32_t i = 0; i < members->count; i++) {
@@ -175,7 +183,7 @@ void cluster_reply_slots(struct call *c)
     const struct cluster_state *cluster = call_context(c);
     size_t mark = reply_defer(&c->reply);
     size_t count = 0;
-    for (uint32_t shard = 0; shard < cluster->replicas->shard_count; shard++) {
+    SLOT_MAP_FOR_EACH(cluster->slot_map, shard) {
         uint64_t master = master_of_shard(cluster, shard);
         if (master == 0 || !has_port_for(cluster, c, master))
             continue;
@@ -238,7 +246,7 @@ void cluster_reply_shards(struct call *c)
 {
     const struct cluster_state *cluster = call_context(c);
     reply_array(&c->reply, cluster->replicas->shard_count);
-    for (uint32_t shard = 0; shard < cluster->replicas->shard_count; shard++) {
+    SLOT_MAP_FOR_EACH(cluster->slot_map, shard) {
         struct members voters;
         uint32_t count = list_voters(cluster, shard, &voters);
         reply_map(&c->reply, 2);
@@ -269,7 +277,7 @@ static const struct member *master_of_replica(const struct cluster_state *cluste
 /* Appends the slots of a master as ranges, in the syntax of CLUSTER NODES. */
 static void append_slot_ranges(const struct cluster_state *cluster, uint64_t id, struct buf *out)
 {
-    for (uint32_t shard = 0; shard < cluster->replicas->shard_count; shard++) {
+    SLOT_MAP_FOR_EACH(cluster->slot_map, shard) {
         if (master_of_shard(cluster, shard) != id)
             continue;
         int first = slot_map_range(cluster->slot_map, shard).first,

@@ -44,6 +44,7 @@ struct shard_options {
     struct wal *wal;
     const struct wal_group_state *recovered; /* the recovered log; used only by shard_open */
     bool has_lost_memory;                    /* see raft_restored.memory_lost */
+    bool is_new;                             /* see raft_restored.is_new */
     bool wal_is_fresh;                       /* the WAL was created by this start */
     bool has_others;                         /* other members may also have the rows */
     /* store.members has the first members of the Raft group. */
@@ -229,6 +230,7 @@ MUST_USE uint64_t shard_transfer_leadership_to_healthier(struct shard *shard, ui
  * raft_transfer_leadership. */
 MUST_USE enum raft_err shard_transfer_leadership(struct shard *shard, uint64_t boot_us,
                                                  uint64_t to);
+/* Also true from the proposal of a split entry on, which is the last one of its term. */
 bool shard_is_transferring(const struct shard *shard);
 
 /* Leader only: steps down without a successor. The other voters elect one. See raft_resign. */
@@ -314,6 +316,7 @@ bool shard_log_is_full(const struct shard *shard);
 uint64_t shard_log_bytes_above(const struct shard *shard, uint64_t index);
 /* Returns the maximum bytes of old entries that the log keeps for slow followers. */
 uint64_t shard_log_tail_max(const struct shard *shard);
+void shard_set_log_tail_max(struct shard *shard, uint64_t size); /* for the next compaction */
 
 /* ---- reading rows ---- */
 
@@ -403,6 +406,10 @@ const char *shard_damage_text(const struct shard *shard);
 
 /* True until a snapshot has replaced the lost rows. */
 bool shard_has_lost_rows(const struct shard *shard);
+
+/* True if the replica comes from a split, and has had neither rows nor members yet. Its rows count
+ * as lost, but this is no fault of the node, and its empty member list says nothing. */
+bool shard_awaits_first_rows(const struct shard *shard);
 
 /* True if the shard has voters besides this node. They have the same rows, so a snapshot can
  * replace damaged ones. Without other voters, a node continues with the rows that can still be

@@ -108,7 +108,7 @@ void wal_batch_add_record(struct wal_batch *batch, const struct wal_record *reco
     /* Other nodes rely on these records (a vote, for example), so they are synced in every mode. */
     batch->must_sync = true;
     if (record->kind == WAL_RECORD_RESET)
-        add_effect(batch, WAL_RECORD_RESET, record->group, record->index);
+        add_effect(batch, record->kind, record->group, record->index);
 }
 
 /* Pads a batch, after which no record can be added. The padding keeps every batch at a multiple of

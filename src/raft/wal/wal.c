@@ -20,14 +20,7 @@ void wal_free(struct wal *wal)
 {
     if (wal == NULL)
         return;
-    for (uint32_t i = 0; i < wal->group_count; i++) {
-        struct wal_group *group = &wal->groups[i];
-        buf_free(&group->collected.members);
-        buf_free(&group->submitted.members);
-        wal_terms_free(&group->terms);
-        wal_spans_free(&group->spans);
-    }
-    mem_free(wal->groups);
+    wal_groups_fini(&wal->groups);
     wal_batch_fini(&wal->batches[0]);
     wal_batch_fini(&wal->batches[1]);
     wal_batch_fini(&wal->task.opening);
@@ -66,10 +59,11 @@ struct journal *wal_journal(const struct wal *wal)
 
 /* ---- collecting ---- */
 
-static struct wal_group *group_of(const struct wal *wal, uint32_t group)
+static struct wal_group *group_of(const struct wal *wal, uint32_t id)
 {
-    ASSERT(group < wal->group_count);
-    return &wal->groups[group];
+    struct wal_group *group = wal_groups_find(&wal->groups, id);
+    ASSERT(group != NULL && group->collected.exists);
+    return group;
 }
 
 /* Returns the collected state of a group, which the caller then changes. Lists the group as
@@ -83,6 +77,28 @@ static struct wal_opening_state *get_state_to_change(struct wal *wal, uint32_t n
         buf_append(&wal->changed, bytes_of(&number, sizeof(number)));
     }
     return &group->collected;
+}
+
+void wal_add_group(struct wal *wal, uint32_t id)
+{
+    ASSERT(wal->journal == NULL); /* The journal has a fixed number of groups. */
+    ASSERT(!wal_has_group(wal, id));
+    wal_groups_insert(&wal->groups, id)->collected.exists = true;
+    (void)get_state_to_change(wal, id);
+    wal->group_count++;
+    struct wal_record record = {.kind = WAL_RECORD_ADD, .group = id};
+    wal_batch_add_record(wal->collecting, &record);
+}
+
+bool wal_has_group(const struct wal *wal, uint32_t id)
+{
+    const struct wal_group *group = wal_groups_find(&wal->groups, id);
+    return group != NULL && group->collected.exists;
+}
+
+uint32_t wal_group_count(const struct wal *wal)
+{
+    return wal->group_count;
 }
 
 /* Adds an entry to the collecting batch. The kind of the record states whether it is a copy or
@@ -237,12 +253,18 @@ void wal_fill_opening_batch(const struct wal *wal, struct wal_batch *opening)
 {
     ASSERT(wal->in_flight == NULL); /* `submitted` includes the changes of a batch in flight */
     wal_batch_clear(opening);
-    struct wal_record store = {
-        .kind = WAL_RECORD_STORE, .group = wal->group_count, .index = wal->store_id};
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < wal->groups.count; i++)
+        count += wal->groups.items[i].submitted.exists;
+    struct wal_record store = {.kind = WAL_RECORD_STORE, .group = count, .index = wal->store_id};
     wal_batch_add_record(opening, &store);
-    for (uint32_t i = 0; i < wal->group_count; i++)
-        append_opening_state(opening, i, &wal->groups[i].submitted);
+    for (uint32_t id = 0; id < WAL_GROUPS_MAX; id++) {
+        const struct wal_group *group = wal_groups_find(&wal->groups, id);
+        if (group != NULL && group->submitted.exists)
+            append_opening_state(opening, id, &group->submitted);
+    }
     wal_batch_close(opening);
+    ASSERT(wal_batch_size(opening) == wal_opening_size(wal));
 }
 
 /* ---- the WAL thread ---- */
@@ -329,12 +351,23 @@ static void copy_opening_state(struct wal_opening_state *to, const struct wal_op
     set_members(to, buf_bytes(&from->members));
 }
 
-static uint32_t group_number_at(const struct buf *numbers, size_t at)
+/* Returns the group with the id at this place of the list. */
+static struct wal_group *listed_group_at(const struct wal *wal, const struct buf *ids, size_t at)
 {
-    ASSERT(at < numbers->size / sizeof(uint32_t));
-    uint32_t number;
-    memcpy(&number, numbers->data + at * sizeof(number), sizeof(number));
-    return number;
+    ASSERT(at < ids->size / sizeof(uint32_t));
+    uint32_t id;
+    memcpy(&id, ids->data + at * sizeof(id), sizeof(id));
+    struct wal_group *group = wal_groups_find(&wal->groups, id);
+    ASSERT(group != NULL);
+    return group;
+}
+
+static void submit_group_state(struct wal *wal, struct wal_group *group)
+{
+    wal->listed_size -= wal_listed_size(&group->submitted);
+    wal->listed_size += wal_listed_size(&group->collected);
+    copy_opening_state(&group->submitted, &group->collected);
+    group->changed = false;
 }
 
 /* Makes the collecting batch the batch in flight. A batch that does not fit into the current
@@ -355,11 +388,8 @@ static void close_batch(struct wal *wal)
     if (!fits)
         wal_fill_opening_batch(wal, &task->opening);
     struct buf numbers = wal->changed;
-    for (size_t i = 0; i < numbers.size / sizeof(uint32_t); i++) {
-        struct wal_group *group = &wal->groups[group_number_at(&numbers, i)];
-        copy_opening_state(&group->submitted, &group->collected);
-        group->changed = false;
-    }
+    for (size_t i = 0; i < numbers.size / sizeof(uint32_t); i++)
+        submit_group_state(wal, listed_group_at(wal, &numbers, i));
     wal->changed = wal->written_groups;
     buf_clear(&wal->changed);
     wal->written_groups = numbers;
@@ -432,7 +462,9 @@ static void update_live_entries(struct wal *wal, const struct wal_batch *batch)
     uint64_t segment = wal->writer.segment;
     for (size_t i = 0; i < wal_batch_effect_count(batch); i++) {
         const struct wal_effect *effect = wal_batch_effect(batch, i);
-        struct wal_spans *spans = &wal->groups[effect->group].spans;
+        struct wal_group *group = wal_groups_find(&wal->groups, effect->group);
+        ASSERT(group != NULL);
+        struct wal_spans *spans = &group->spans;
         if (effect->kind == WAL_RECORD_RESET)
             wal_spans_clear(spans);
         else if (effect->kind == WAL_RECORD_COPY)
@@ -441,7 +473,7 @@ static void update_live_entries(struct wal *wal, const struct wal_batch *batch)
             wal_spans_add(spans, segment, effect->first, effect->last);
     }
     for (size_t i = 0; i < wal->written_groups.size / sizeof(uint32_t); i++) {
-        struct wal_group *group = &wal->groups[group_number_at(&wal->written_groups, i)];
+        struct wal_group *group = listed_group_at(wal, &wal->written_groups, i);
         wal_spans_compact(&group->spans, group->submitted.base.index);
     }
 }
@@ -451,8 +483,8 @@ static void update_live_entries(struct wal *wal, const struct wal_batch *batch)
 static void update_oldest_needed_segment(struct wal *wal)
 {
     uint64_t needed = UINT64_MAX;
-    for (uint32_t i = 0; i < wal->group_count; i++) {
-        uint64_t oldest = wal_spans_oldest_segment(&wal->groups[i].spans);
+    for (uint32_t i = 0; i < wal->groups.count; i++) {
+        uint64_t oldest = wal_spans_oldest_segment(&wal->groups.items[i].spans);
         needed = oldest < needed ? oldest : needed;
     }
     if (needed != wal->needed)
@@ -472,7 +504,9 @@ void wal_update_segments(struct wal *wal)
         buf_append(&wal->segments, bytes_of(&current, sizeof(current)));
     }
     update_oldest_needed_segment(wal);
-    wal->room = writer->size - writer->offset + writer->next_size;
+    wal->room = writer->size - writer->offset;
+    if (writer->next_size > wal_opening_size(wal))
+        wal->room += writer->next_size - wal_opening_size(wal);
     wal_update_oldest_tail_segment(wal);
     wal->spares_size = writer->spare_count * writer->segment_size;
     wal->size_bytes = writer->next_size + wal->spares_size;
@@ -648,11 +682,6 @@ enum wal_sync wal_sync_mode(const struct wal *wal)
     return wal->sync;
 }
 
-uint32_t wal_group_count(const struct wal *wal)
-{
-    return wal->group_count;
-}
-
 void wal_request_sync(struct wal *wal)
 {
     wal->sync_wanted = true;
@@ -750,17 +779,16 @@ bool wal_find_pinning_group(const struct wal *wal, uint32_t *group, uint64_t *fi
     size_t current = wal_segment_count(wal) - 1;
     if (wal->needed >= wal_segment_at(wal, current)->number)
         return false;
-    for (uint32_t i = 0; i < wal->group_count; i++) {
-        const struct wal_spans *spans = &wal->groups[i].spans;
+    for (uint32_t i = 0; i < wal->groups.count; i++) {
+        const struct wal_spans *spans = &wal->groups.items[i].spans;
         if (wal_spans_oldest_segment(spans) != wal->needed)
             continue;
-        *group = i;
+        *group = wal->groups.items[i].id;
         *first = spans->items[0].first;
         *last = spans->items[0].last;
         return true;
     }
-    /* The loop always finds a group, because wal->needed is the oldest segment of one of them. */
-    UNREACHABLE();
+    return false;
 }
 
 /* Returns the last index of this group in the segments before oldest_tail_segment. Entries up to

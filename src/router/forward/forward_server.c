@@ -1,8 +1,10 @@
 #include "router/forward/forward_server.h"
 
+#include "base/codec/split_rows.h"
 #include "base/util/hash_index.h"
 #include "base/util/list.h"
 #include "base/util/mem.h"
+#include "base/util/stable_array.h"
 #include "router/forward/effect.h"
 #include "router/forward/mutants.h"
 #include "router/forward/read_sample.h"
@@ -30,6 +32,7 @@ struct deletion_pace {
 };
 
 struct forward_server_shard {
+    uint32_t slots_version;
     uint64_t term; /* this node leads in this term, and may execute requests; 0: it does not */
     struct list visits;
     struct buf reads; /* the received samples */
@@ -86,14 +89,20 @@ struct forward_server *forward_server_new(struct transport *transport, uint32_t 
 {
     struct forward_server *server = mem_zero(sizeof(*server));
     server->transport = transport;
-    server->shard_count = shard_count;
-    server->shards = mem_zero(shard_count * sizeof(*server->shards));
+    server->shards = stable_array_new(SLOT_TABLE_SHARDS_MAX, sizeof(*server->shards));
     for (uint32_t id = 0; id < shard_count; id++)
-        list_init(&server->shards[id].visits);
+        forward_server_add_shard(server, id);
     list_init(&server->ready);
     list_init(&server->stalled);
     list_init(&server->dropped);
     return server;
+}
+
+void forward_server_add_shard(struct forward_server *server, uint32_t shard)
+{
+    ASSERT(shard == server->shard_count && shard < SLOT_TABLE_SHARDS_MAX);
+    server->shard_count++;
+    list_init(&server->shards[shard].visits);
 }
 
 struct forward_server_identity forward_server_identity(const struct forward_server_client *client)
@@ -278,6 +287,12 @@ void forward_server_set_leadership(struct forward_server *server, uint32_t shard
     }
 }
 
+void forward_server_set_slots_version(struct forward_server *server, uint32_t shard,
+                                      uint32_t version)
+{
+    server->shards[shard].slots_version = version;
+}
+
 bool forward_server_welcome_origins(struct forward_server *server, uint32_t shard_id,
                                     uint64_t last_index)
 {
@@ -295,8 +310,10 @@ bool forward_server_welcome_origins(struct forward_server *server, uint32_t shar
             continue;
         visit->is_welcome = has_welcomed = true;
         visit->welcome_index = last_index;
-        struct forward_message message = {
-            .kind = FORWARD_WELCOME, .shard = shard_id, .epoch = visit->epoch};
+        struct forward_message message = {.kind = FORWARD_WELCOME,
+                                          .shard = shard_id,
+                                          .epoch = visit->epoch,
+                                          .number = shard->slots_version};
         transport_send(server->transport, visit->node, 0, &message);
     }
     return has_welcomed;
@@ -339,7 +356,7 @@ void forward_server_free(struct forward_server *server)
     }
     hash_index_fini(&server->clients);
     buf_free(&server->started);
-    mem_free(server->shards);
+    stable_array_free(server->shards);
     mem_free(server);
 }
 
@@ -434,8 +451,10 @@ void forward_server_delete_receipts(struct forward_server *server, uint32_t shar
 
 static bool handle_reads(struct forward_server *server, const struct forward_message *message)
 {
-    if (message->shard >= server->shard_count || !read_sample_is_valid(message->payload))
+    if (message->shard >= SLOT_TABLE_SHARDS_MAX || !read_sample_is_valid(message->payload))
         return false;
+    if (message->shard >= server->shard_count)
+        return true;
     struct forward_server_shard *shard = &server->shards[message->shard];
     if (shard->term != 0 && shard->reads.size + message->payload.size <= READ_SAMPLES_KEPT_MAX)
         buf_append(&shard->reads, message->payload);
@@ -537,8 +556,12 @@ bool forward_server_receive(struct forward_server *server, uint64_t node,
     bool is_for_leader = message->kind == FORWARD_ENTER || message->kind == FORWARD_REQUEST ||
                          message->kind == FORWARD_UNBLOCK || message->kind == FORWARD_CONFIRM ||
                          message->kind == FORWARD_OPEN || message->kind == FORWARD_UNWATCH;
-    if (!is_for_leader || message->shard >= server->shard_count || message->epoch == 0)
+    if (!is_for_leader || message->shard >= SLOT_TABLE_SHARDS_MAX || message->epoch == 0)
         return false;
+    /* This node has not applied the split yet. So it can lead the shard only in a later term than
+     * that of the message, and the origin enters again in that term. */
+    if (message->shard >= server->shard_count)
+        return true;
     if (message->kind == FORWARD_ENTER) {
         bool is_valid = message->incarnation != 0 && message->term != 0;
         if (is_valid)

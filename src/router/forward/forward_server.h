@@ -42,6 +42,8 @@ struct forward_server;
 struct forward_server_client; /* a client of another node, as far as it uses one shard */
 
 struct forward_server *forward_server_new(struct transport *transport, uint32_t shard_count);
+/* REQUIRES: `shard` is the next free id. */
+void forward_server_add_shard(struct forward_server *server, uint32_t shard);
 /* Ends all requests, because the process ends. */
 void forward_server_drop_all(struct forward_server *server);
 /* NULL is legal. REQUIRES: the executor has released all clients. */
@@ -166,3 +168,8 @@ void forward_server_answer(struct forward_server *server, struct forward_server_
 /* Returns whether an origin has begun to wait for forward_server_welcome_origins or
  * forward_server_send_receipts since the last call, in any shard. */
 bool forward_server_take_news(struct forward_server *server);
+
+/* Sets shard_slots_version, before the leadership with which it becomes valid. An origin node that
+ * knows fewer shards sends no requests. */
+void forward_server_set_slots_version(struct forward_server *server, uint32_t shard,
+                                      uint32_t version);

@@ -173,12 +173,14 @@ struct origin_options {
     struct transport *transport; /* borrowed */
     uint64_t node;               /* id of this node */
     uint64_t incarnation;        /* random number of this process, not 0 */
-    uint32_t shard_count;
-    uint64_t timeout_us; /* the directive forward-timeout */
+    uint32_t shard_count;        /* origin_add_shard raises it */
+    uint64_t timeout_us;         /* the directive forward-timeout */
 };
 
 struct origin *origin_new(const struct origin_options *options);
 void origin_free(struct origin *origin); /* NULL is legal */
+/* Adds a shard without a known leader. REQUIRES: `shard` is the next free id. */
+void origin_add_shard(struct origin *origin, uint32_t shard);
 
 void origin_set_timeout(struct origin *origin, uint64_t timeout_us);
 /* Sets the time for all other functions, and ends requests that have waited for too long. To be
@@ -212,3 +214,11 @@ void origin_handle_lost_node(struct origin *origin, uint64_t node);
 /* Handles a message of a leader. Returns false if it is no message for an origin (L11). */
 MUST_USE bool origin_receive(struct origin *origin, uint64_t node,
                              const struct forward_message *message);
+
+/* Returns the present shard of an encoded request that was sent to `shard`. */
+typedef uint32_t origin_route_fn(void *context, uint32_t shard, struct bytes request);
+
+/* To be called when the origin has gained shards by splits. An open request whose keys belong to a
+ * child now is sent there, in its order, once the receipts of the parent show that it has had no
+ * effect. O(open requests). */
+void origin_update_routes(struct origin *origin, origin_route_fn *route, void *context);

@@ -159,18 +159,16 @@ static void a_reset_replaces_the_log_and_drops_entries_above_it(void **state)
     box_assert_entries(box, 0, 7, 7, 3, 40);
 }
 
-static void more_groups_may_be_opened_but_not_fewer(void **state)
+static void the_number_of_groups_in_the_options_applies_only_to_a_new_log(void **state)
 {
     struct box *box = *state;
-    box_append(box, 2, 1, 1, 40);
-    box_settle(box);
-    box->options.group_count = 2;
-    assert_int_equal(box_try_open(box), WAL_FOREIGN);
-    assert_non_null(strstr(box_error(box), "has 3 groups, but only 2 are configured"));
-    box->options.group_count = 4;
-    box_open(box);
-    box_assert_entries(box, 2, 1, 1, 1, 40);
-    assert_int_equal(box_group(box, 3)->entry_count, 0);
+    box_append_each(box, 2, 1, 1, 40);
+    for (uint32_t count = 2; count <= 4; count++) {
+        box->options.group_count = count;
+        box_open(box);
+        assert_true(box->recovery->group_end == 3 && wal_group_count(box->wal) == 3);
+        box_assert_entries(box, 2, 1, 1, 1, 40);
+    }
 }
 
 static void the_log_of_another_store_is_refused_untouched(void **state)
@@ -702,6 +700,126 @@ static void opening_again_and_again_does_not_grow_the_log(void **state)
     assert_true(count_files(box, ".wal") <= 2);
 }
 
+/* ---- adding groups ---- */
+
+static bool has_segment(const struct box *box, uint64_t number)
+{
+    char path[64];
+    return sim_disk_exists(box->disk, box_segment_path(path, sizeof(path), number));
+}
+
+static void cut_power_and_open(struct box *box)
+{
+    sim_disk_cut_power_after(box->disk, 0);
+    box_drop(box);
+    sim_disk_crash(box->disk, &(struct prng){0}, SIM_CRASH_LOSE);
+    box_open(box);
+}
+
+static void assert_group_is_absent(const struct box *box, uint32_t id)
+{
+    assert_false(wal_has_group(box->wal, id));
+    assert_false(wal_recovery_group(box->recovery, id)->exists);
+}
+
+/* Gives the group a vote, members, a log start of 2, and the entries 3 .. last in term 1. */
+static void use_group(struct box *box, uint32_t id, uint64_t last)
+{
+    wal_put_hard_state(box->wal, id, (struct wal_hard_state){9, 2});
+    box_append_each(box, id, 1, last, 500);
+    box_compact(box, id, 2);
+}
+
+static void assert_group_has_only_entries(const struct box *box, uint32_t id, uint64_t last)
+{
+    const struct wal_group_state *group = box_group(box, id);
+    assert_true(group->hard.term == 0 && group->hard.vote == 0 && group->members.size == 0);
+    assert_true(group->base.index == 0 && group->flushed.index == 0);
+    box_assert_entries(box, id, 1, last, 1, 60);
+}
+
+static void an_added_group_takes_records_in_the_batch_that_adds_it(void **state)
+{
+    struct box *box = *state;
+    wal_add_group(box->wal, 7);
+    assert_true(wal_has_group(box->wal, 7) && wal_last_index(box->wal, 7) == 0);
+    wal_put_hard_state(box->wal, 7, (struct wal_hard_state){4, 1});
+    wal_put_reset(box->wal, 7, (struct wal_position){10, 3}, BYTES_LITERAL("split"));
+    box_append(box, 7, 11, 4, 60);
+    box_settle(box);
+    assert_int_equal(wal_written_batch(box->wal), 1);
+    for (int i = 0; i < 2; i++) { /* The second start also reads an opening with the group. */
+        cut_power_and_open(box);
+        assert_true(box->recovery->group_end == 8 && wal_group_count(box->wal) == 4);
+        assert_true(box_group(box, 7)->hard.term == 4 && box_group(box, 7)->base.index == 10);
+        box_assert_entries(box, 7, 11, 11, 4, 60);
+        for (uint32_t id = 3; id < 7; id++)
+            assert_group_is_absent(box, id);
+    }
+}
+
+static void adding_a_group_is_synced_in_every_mode(void **state)
+{
+    struct box *box = *state;
+    wal_set_sync_mode(box->wal, WAL_SYNC_NO);
+    wal_add_group(box->wal, 3);
+    box_settle(box);
+    assert_int_equal(wal_synced_batch(box->wal), 1);
+    cut_power_and_open(box);
+    assert_group_has_only_entries(box, 3, 0);
+}
+
+static void the_groups_outlast_the_segments_that_added_them(void **state)
+{
+    struct box *box = *state;
+    wal_add_group(box->wal, WAL_GROUPS_MAX - 1);
+    fill_and_compact(box, 20);
+    assert_false(has_segment(box, 1));
+    box_open(box);
+    assert_int_equal(box->recovery->group_end, WAL_GROUPS_MAX);
+    assert_group_has_only_entries(box, WAL_GROUPS_MAX - 1, 0);
+    assert_group_is_absent(box, 3);
+    assert_group_is_absent(box, WAL_GROUPS_MAX);
+}
+
+static void an_opening_lists_the_groups_as_they_were_before_the_next_batch(void **state)
+{
+    struct box *box = *state;
+    use_group(box, 2, 4);
+    wal_add_group(box->wal, 5);
+    box_append(box, 5, 1, 1, SEGMENT); /* The batch begins the second segment. */
+    assert_true(wal_submit(box->wal, box->worker));
+    assert_true(box_run(box));
+    /* The batch is torn, but the opening before it is valid. */
+    assert_true(sim_disk_flip_bits(box->disk, "/wal/0000000000000002.wal", SEGMENT / 2, 1));
+    box_open(box);
+    assert_group_is_absent(box, 5);
+    assert_int_equal(box_group(box, 2)->hard.term, 9);
+    box_assert_entries(box, 2, 3, 4, 1, 500);
+}
+
+/* With all groups, the opening is larger than five segments. */
+static void an_opening_larger_than_a_segment_does_not_keep_the_log_switching(void **state)
+{
+    struct box *box = *state;
+    for (uint32_t id = 3; id < WAL_GROUPS_MAX; id++)
+        wal_add_group(box->wal, id);
+    for (int jobs = 0; wal_submit(box->wal, box->worker); jobs++)
+        assert_true(box_run(box) && jobs < 20);
+    box_open(box);
+    assert_int_equal(wal_group_count(box->wal), WAL_GROUPS_MAX);
+}
+
+static void the_room_of_a_log_does_not_include_its_next_opening(void **state)
+{
+    struct box *box = *state;
+    for (uint32_t id = 3; id < 50; id++)
+        wal_add_group(box->wal, id);
+    box_append_each(box, 0, 1, 1, SEGMENT / 2); /* The next segment is prepared. */
+    uint64_t opening = wal_round_up(WAL_HEADER_SIZE + (1 + 3 * 50) * WAL_RECORD_SIZE, WAL_ALIGN);
+    assert_int_equal(wal_room_bytes(box->wal), 2 * SEGMENT - wal_written_bytes(box->wal) - opening);
+}
+
 /* ---- failed writes and a full disk ---- */
 
 static void a_full_disk_keeps_the_batch_and_a_retry_writes_all_of_it(void **state)
@@ -753,6 +871,22 @@ static void partial_bytes_of_a_full_disk_are_overwritten_by_the_retry(void **sta
     box_open(box);
     assert_string_equal(box_note(box), "");
     assert_int_equal(box_group(box, 0)->entry_count, 3);
+}
+
+/* The refused write of a whole page has stored the opening, which is shorter. */
+static void a_switch_that_the_full_disk_refuses_leaves_no_opening_behind(void **state)
+{
+    struct box *box = *state;
+    box_append_each(box, 0, 1, 1, 300000);
+    wal_put_reset(box->wal, 0, (struct wal_position){1, 1}, BYTES_LITERAL("members"));
+    assert_true(wal_submit(box->wal, box->worker) && box_run(box));
+    sim_disk_fail(box->disk, SIM_FAULT_WRITE_FULL, false);
+    box_settle(box); /* The log tries to leave the large segment. */
+    assert_int_equal(wal_counters(box->wal).full, 1);
+    box_append(box, 0, 2, 1, 60);
+    assert_true(wal_submit(box->wal, box->worker) && box_run(box));
+    box_open(box);
+    box_assert_entries(box, 0, 2, 2, 1, 60);
 }
 
 static void a_requested_sync_is_still_due_after_a_full_disk(void **state)
@@ -876,7 +1010,7 @@ int main(void)
         TEST(another_term_truncates_and_the_same_term_is_a_copy),
         TEST(a_lower_term_truncates_too),
         TEST(a_reset_replaces_the_log_and_drops_entries_above_it),
-        TEST(more_groups_may_be_opened_but_not_fewer),
+        TEST(the_number_of_groups_in_the_options_applies_only_to_a_new_log),
         TEST(the_log_of_another_store_is_refused_untouched),
         TEST(sixteen_small_entries_cost_one_write_and_one_sync),
         TEST(records_that_arrive_during_a_write_share_the_next_sync),
@@ -902,8 +1036,15 @@ int main(void)
         TEST(old_bytes_of_a_reused_segment_are_never_replayed),
         TEST(spare_files_of_a_deleted_log_are_not_replayed),
         TEST(opening_again_and_again_does_not_grow_the_log),
+        TEST(an_added_group_takes_records_in_the_batch_that_adds_it),
+        TEST(adding_a_group_is_synced_in_every_mode),
+        TEST(the_groups_outlast_the_segments_that_added_them),
+        TEST(an_opening_lists_the_groups_as_they_were_before_the_next_batch),
+        TEST(an_opening_larger_than_a_segment_does_not_keep_the_log_switching),
+        TEST(the_room_of_a_log_does_not_include_its_next_opening),
         TEST(a_full_disk_keeps_the_batch_and_a_retry_writes_all_of_it),
         TEST(partial_bytes_of_a_full_disk_are_overwritten_by_the_retry),
+        TEST(a_switch_that_the_full_disk_refuses_leaves_no_opening_behind),
         TEST(a_requested_sync_is_still_due_after_a_full_disk),
         TEST(a_crash_while_the_disk_is_full_loses_only_what_was_not_promised),
         TEST(a_full_disk_opens_with_a_small_segment),
