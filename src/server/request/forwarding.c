@@ -172,13 +172,19 @@ bool forwarding_drop_left_clients(struct requests *requests)
 
 /* ---- holding requests ---- */
 
+/* The client waits for such a command also with one shard, because that shard may split. */
+static bool uses_all_keys(const struct command *command)
+{
+    return (command->runs & RUN_ALL_SHARDS) != 0 &&
+           (command->flags & (CMD_READONLY | CMD_WRITE)) != 0;
+}
+
 bool forwarding_is_independent(const struct session *session, const struct command *command)
 {
-    const uint32_t special =
-        RUN_LOCAL | RUN_QUEUE | RUN_CHANGES_CATALOG | RUN_EXTERNAL | RUN_ALL_SHARDS;
+    const uint32_t special = RUN_LOCAL | RUN_QUEUE | RUN_CHANGES_CATALOG | RUN_EXTERNAL;
     return session->transaction == NULL && (command->runs & special) == 0 &&
-           (command->flags & CMD_BLOCKING) == 0 && session->reply_mode == REPLY_ON &&
-           !session_has_option(session, SESSION_READONLY) &&
+           !uses_all_keys(command) && (command->flags & CMD_BLOCKING) == 0 &&
+           session->reply_mode == REPLY_ON && !session_has_option(session, SESSION_READONLY) &&
            !results_must_be_awaited(session, command);
 }
 
