@@ -387,7 +387,8 @@ struct job *store_maintenance_begin(struct store *store, uint64_t now_ms)
         return prepare_job(store, WORK_FIND_ORPHANS, run_find_orphans_job);
     if (store->phase != STORE_PHASE_OPEN)
         return NULL;
-    if (!store->lacks_room && memtable_is_due(store)) {
+    /* This job may wait seconds for a compaction, and the clone of a split needs its thread. */
+    if (!store->lacks_room && !store_holds_split(store) && memtable_is_due(store)) {
         store_reset_memtable_size(store);
         store->counters.memtable_writes++;
         return prepare_job(store, WORK_WRITE_MEMTABLE, run_memtable_job);
