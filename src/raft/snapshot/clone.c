@@ -27,6 +27,7 @@ static void begin_clone(struct snapshots *snapshots, struct shard *parent, uint3
     receiving->meta.lineage = buf_bytes(&receiving->lineage);
     snapshots->clone_due_us = snapshots->now_us + RETRY_US;
     snapshots->last_cloned = child;
+    snapshots->awaits_appends = true;
     log_write(snapshots->options.log, LOG_LEVEL_NOTICE,
               "Shard %u: cloning the rows of shard %u as of index %llu", child, shard_id(parent),
               (unsigned long long)receiving->meta.applied_index);
@@ -34,6 +35,19 @@ static void begin_clone(struct snapshots *snapshots, struct shard *parent, uint3
                        snapshots->options.child_keeps, snapshots->options.store_worker);
     if (NODE_MUTANT(splits_flush_before_clone))
         shard_release_split(parent);
+}
+
+/* The first offer after a clone may be the answer to a report from before it. If the leader cannot
+ * send its log instead, it makes another offer. */
+bool clone_refuses_offer(struct snapshots *snapshots, uint32_t id)
+{
+    const struct shard *shard = shard_at(snapshots, id);
+    if (shard_awaits_clone(snapshots->options.replicas, id))
+        return true;
+    if (id != snapshots->last_cloned || !snapshots->awaits_appends || shard_has_lost_rows(shard))
+        return false;
+    snapshots->awaits_appends = false;
+    return shard_last_index(shard) == shard_flushed_position(shard).installed_index;
 }
 
 void clone_step(struct snapshots *snapshots, uint32_t id)

@@ -100,6 +100,7 @@ struct snapshots {
     uint64_t sent, received, aborted;
     uint32_t last_cloned;  /* the child of the last clone that has begun */
     uint64_t clone_due_us; /* when that clone may be repeated */
+    bool awaits_appends;   /* see clone_refuses_offer */
 };
 
 static inline struct shard *shard_at(const struct snapshots *snapshots, uint32_t shard)
@@ -119,6 +120,8 @@ void snapshots_stop_stream(struct snapshots *snapshots, uint64_t node, uint64_t 
 
 /* Starts the clone of the shard's child, or ends the hold of the shard's flushes. */
 void clone_step(struct snapshots *snapshots, uint32_t id);
+/* To be called for each offer of a snapshot. Returns true if a clone makes it needless. */
+bool clone_refuses_offer(struct snapshots *snapshots, uint32_t id);
 
 /* ---- snapshot_send.c ---- */
 void sending_step(struct snapshots *snapshots, struct sending *sending);

@@ -82,7 +82,7 @@ void receiving_handle_open(struct snapshots *snapshots, const struct peers_input
                              .begun_us = snapshots->now_us,
                              .moved_us = snapshots->now_us};
     if (!decode_first_message(input->stream.payload, &next) || receiving->state != RECEIVING_NONE ||
-        shard_awaits_clone(snapshots->options.replicas, id) ||
+        clone_refuses_offer(snapshots, id) ||
         !shard_accepts_journal_position(shard, buf_bytes(&next.journal_position)) ||
         !shard_accepts_snapshot(shard, input->node, &next.meta) ||
         !may_replace_rows(shard, &next) ||

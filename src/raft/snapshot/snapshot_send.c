@@ -48,12 +48,37 @@ static void end_sending(struct snapshots *snapshots, struct sending *sending)
     store_export_fini(&sending->rows);
 }
 
+/* Writes the replication progress of the receiver to `out`. Returns false if the receiver is no
+ * longer a member of the shard. */
+static bool find_receiver_progress(const struct snapshots *snapshots, const struct sending *sending,
+                                   struct raft_peer_status *out)
+{
+    struct raft_peer_status members[RAFT_MEMBERS_MAX];
+    size_t count = shard_peers(shard_at(snapshots, sending->shard), members);
+    for (size_t i = 0; i < count; i++) {
+        if (members[i].id != sending->node)
+            continue;
+        *out = members[i];
+        return true;
+    }
+    return false;
+}
+
+/* Returns whether the receiver may have refused the snapshot because it clones its own rows. */
+static bool may_be_cloning(const struct snapshots *snapshots, const struct sending *sending)
+{
+    struct raft_peer_status member;
+    return sending->is_cancelled && sending->rows.meta.is_clone &&
+           find_receiver_progress(snapshots, sending, &member) && member.match == 0;
+}
+
 /* Aborts the transfer. The Raft core requests another snapshot for the member after a delay, which
  * grows with each failure. */
 static void abort_sending(struct snapshots *snapshots, struct sending *sending, const char *why)
 {
     struct shard *shard = shard_at(snapshots, sending->shard);
-    log_write_limited(snapshots->options.log, snapshots->now_us, LOG_LEVEL_WARNING,
+    log_write_limited(snapshots->options.log, snapshots->now_us,
+                      may_be_cloning(snapshots, sending) ? LOG_LEVEL_NOTICE : LOG_LEVEL_WARNING,
                       "Shard %u: could not send the snapshot to node %llu: %s", sending->shard,
                       (unsigned long long)sending->node, why);
     snapshots->aborted++;
@@ -92,22 +117,6 @@ static enum peers_err open_stream(struct snapshots *snapshots, struct sending *s
                                            buf_bytes(&payload), &sending->stream);
     buf_free(&payload);
     return err;
-}
-
-/* Writes the replication progress of the receiver to `out`. Returns false if the receiver is no
- * longer a member of the shard. */
-static bool find_receiver_progress(const struct snapshots *snapshots, const struct sending *sending,
-                                   struct raft_peer_status *out)
-{
-    struct raft_peer_status members[RAFT_MEMBERS_MAX];
-    size_t count = shard_peers(shard_at(snapshots, sending->shard), members);
-    for (size_t i = 0; i < count; i++) {
-        if (members[i].id != sending->node)
-            continue;
-        *out = members[i];
-        return true;
-    }
-    return false;
 }
 
 /* Returns the lowest log index that a snapshot for this member may have. A member that lost only
