@@ -150,8 +150,9 @@ def test_all_nodes_have_the_same_changes_across_splits_also_after_a_crash():
         cluster.wait_until_stored()
         cluster[3].directives["log-tail"] = 0  # Its reader gets the entries from the archive.
         cluster.restart(3)
-        same(cluster.client(3)("RAFT", "SNAPSHOT"), b"OK")
-        wait_for(lambda: (child := cluster.shard(3, 3))["base"] == child["last"])
+        last = int(cluster.shard(3, 3)["last"])
+        wait_for(lambda: cluster.client(3)("RAFT", "SNAPSHOT") == b"OK" and
+                 int(cluster.shard(3, 3)["base"]) >= last, SECONDS, "the compaction of a child")
         for number in (1, 3):
             same(read_changes(cluster.client(number), position, b"last"), live.result())
 
