@@ -65,6 +65,9 @@ struct victim_search {
     /* Log index at which the last pass ended without an eviction. New entries may have added keys
      * that may be evicted, so the pause then ends early. 0: the pause has another reason. */
     uint64_t exhausted_index;
+    /* The number of paged out objects when the last pass began, and when this one did. A pass skips
+     * the keys in memory, so the pause also ends early if one may have left it since. */
+    uint64_t exhausted_paged_out, pass_paged_out;
     uint64_t due_us;                  /* no read begins before this time */
     uint64_t pass_us;                 /* when the pass began */
     uint64_t pass_rows, pass_victims; /* how many it has read, and evicted */
@@ -182,6 +185,8 @@ static bool begin_pass_if_due(struct victim_search *search)
     search->pass_us = now_us;
     search->due_us = search->is_exhausted ? now_us + PAUSE_US : now_us;
     search->exhausted_index = search->rows.es->cache->released;
+    search->exhausted_paged_out = search->pass_paged_out;
+    search->pass_paged_out = search->rows.es->exec->counters.paged_out;
     return !search->is_exhausted;
 }
 
@@ -630,8 +635,9 @@ bool victim_search_continue(struct exec_shard *es, uint64_t wanted)
         process_chosen_keys(search, keys);
         return true;
     }
-    bool is_outdated =
-        search->exhausted_index != 0 && search->exhausted_index != es->cache->released;
+    bool is_outdated = search->exhausted_index != 0 &&
+                       (search->exhausted_index != es->cache->released ||
+                        search->exhausted_paged_out != es->exec->counters.paged_out);
     if (now_us < search->due_us && !is_outdated)
         return !search->is_exhausted;
     if (!begin_pass_if_due(search))

@@ -2,6 +2,7 @@
 #include "exec_rival.h"
 
 #include "exec/background/evict.h"
+#include "exec/background/victim_search.h"
 
 enum { LIMIT = 100000, VALUE = 500 };
 
@@ -427,6 +428,24 @@ static void damaged_rows_do_not_delay_writes(void **state)
     fixture_free(f);
 }
 
+static void a_search_without_result_is_repeated_when_keys_leave_memory(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(1);
+    struct exec_shard *es = &f->box.exec->shards[0];
+    limit_data(f, CACHE_ORDER_RECENCY, false);
+    set_all(f, "k", 0, 100, "");
+    while (victim_search_continue(es, VALUE))
+        box_turn(&f->box);
+    assert_false(victim_search_continue(es, VALUE));
+    f->box.limits.memory_max = LIMIT / 8;
+    exec_set_limits(f->box.exec, f->box.limits);
+    box_turns(&f->box, 10);
+    assert_true(counters_get(f->box.exec).paged_out > 0);
+    assert_true(victim_search_continue(es, VALUE));
+    fixture_free(f);
+}
+
 /* If the policy counts uses, the time of the last use has another format. */
 static void a_repeated_request_uses_its_token(void **state)
 {
@@ -561,6 +580,7 @@ int main(void)
         cmocka_unit_test(the_wait_for_evictions_has_a_limit),
         cmocka_unit_test(nothing_is_evicted_while_clients_are_paused),
         cmocka_unit_test(damaged_rows_do_not_delay_writes),
+        cmocka_unit_test(a_search_without_result_is_repeated_when_keys_leave_memory),
         cmocka_unit_test(a_repeated_request_uses_its_token),
         cmocka_unit_test(lost_evictions_are_forgotten),
         cmocka_unit_test(a_shard_without_victims_gets_room_from_the_others),
