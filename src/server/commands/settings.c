@@ -67,33 +67,30 @@ static bool find_file_entry(const struct settings *settings, uint64_t node, stru
                                 name_file_entry(node, name), data);
 }
 
-/* A member without a catalog entry has the defaults. But in a new cluster, the member may not have
- * written its entry yet, and the defaults would replace the values of equal files for a moment. */
+/* Each member stores its file, also one with the defaults. So a member without a catalog entry is
+ * new, and does not count yet. But a restarted node may lack the entries until it has caught up.
+ * Meanwhile it assumes the defaults. */
 static void read_file_of_member(const struct settings *settings, uint64_t node, struct config *out)
 {
     struct bytes data;
-    bool is_known = find_file_entry(settings, node, &data) || !settings->is_first_start;
+    bool counts = find_file_entry(settings, node, &data) ||
+                  (!settings->is_first_start && !settings->has_caught_up);
     retention_parse(data, out);
     for (size_t i = 0; i < RETENTION_COUNT; i++) {
-        if (settings->is_set[i] || !is_known)
+        if (settings->is_set[i] || !counts)
             config_value_copy(retention_directive(i), out, &settings->own);
     }
 }
 
-/* While all files have the defaults, nothing is written. As soon as one member has a catalog entry,
- * the others write theirs, because that member may be in its first start. */
-static bool is_file_entry_outdated(const struct settings *settings, const struct members *members)
+static bool is_file_entry_outdated(const struct settings *settings)
 {
     struct bytes data;
     struct config stored = {0};
-    bool exists = find_file_entry(settings, settings->options.node_id, &data);
+    if (!find_file_entry(settings, settings->options.node_id, &data))
+        return true;
     retention_parse(data, &stored);
     for (size_t i = 0; i < RETENTION_COUNT; i++) {
         if (!config_value_is_equal(retention_directive(i), &stored, &settings->configured))
-            return true;
-    }
-    for (uint32_t i = 0; !exists && i < members->count; i++) {
-        if (find_file_entry(settings, members->at[i].node, &data))
             return true;
     }
     return false;
@@ -130,7 +127,7 @@ static void combine_files(struct settings *settings)
     }
     if (settings->has_caught_up)
         note_conflict(settings, retention_find_conflict(files, count));
-    settings->must_store_file = is_file_entry_outdated(settings, members);
+    settings->must_store_file = is_file_entry_outdated(settings);
     settings->members_version = shard_members_version(shard);
     mem_free(files);
 }

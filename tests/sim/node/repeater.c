@@ -5,6 +5,7 @@
 #include "exec/state/state.h"
 #include "node/internal.h"
 #include "op.h"
+#include "server/commands/retention.h"
 #include "server/server.h"
 
 enum {
@@ -128,9 +129,12 @@ static void check_node(struct repeater_view *last, struct cluster *cluster, int 
     if (is_same_life && last->key_memory_max > view.key_memory_max)
         view.key_memory_max = last->key_memory_max;
     uint64_t maxdata = world->config.maxdata;
-    /* A run with maxdata has none for a moment, until a new voter has stored its settings. */
-    bool limits_memory = world->config.maxmemory == MEMORY_MAX;
-    if (limits_memory && view.evicted > 0 && view.key_memory_max < MEMORY_MAX / 2)
+    struct config file = {0};
+    retention_parse(buf_bytes(&world->file_values), &file);
+    if (view.term != 0 && maxdata != file.maxdata)
+        cluster_violation(cluster, "node %d leads with another maxdata than all files have",
+                          node + 1);
+    if (maxdata == 0 && view.evicted > 0 && view.key_memory_max < MEMORY_MAX / 2)
         cluster_violation(cluster, "node %d evicts keys that use only %llu bytes", node + 1,
                           (unsigned long long)view.key_memory_max);
     bool was_full = maxdata != 0 && last->data > maxdata + FILLER_SIZE / 2;

@@ -3,6 +3,7 @@
  *
  *   - A repeat gets the first reply. It does not get the errors OOM and MISCONF.
  *   - No key is evicted to make room for stored replies.
+ *   - The leader uses the maxdata of the files, also while members come and go.
  *   - The data do not grow while they are above maxdata. */
 #pragma once
 
