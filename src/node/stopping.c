@@ -1,11 +1,11 @@
 #include "node/stopping.h"
 
 #include "base/util/mem.h"
-#include "raft/group/split.h"
 #include "exec/task/offload.h"
 #include "exec/task/poison.h"
 #include "exec/turn.h"
 #include "ops/sentinel/sentinel.h"
+#include "raft/group/split.h"
 
 enum {
     /* A stopping node waits at most this long for commands in progress. */

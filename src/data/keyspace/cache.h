@@ -47,7 +47,7 @@ enum { CACHE_GARBAGE_SIZE = 1 << 20 };
 /* The content of a database between two flushes. Each flush gives the database a new keyspace
  * id. */
 /* The numbers of an N row, or their changes. */
-struct key_tally {
+struct key_totals {
     int64_t keys, expiring, size;
 };
 
@@ -56,11 +56,11 @@ struct keyspace {
     int database; /* the database that currently has this keyspace */
     struct table table;
     struct object_pool pool;
-    bool is_complete;       /* every existing key is in memory */
-    bool counts_changed;    /* the open entry must write the N row with the counts */
-    struct key_tally tally; /* see cache_begin_tally */
-    int64_t keys;           /* number of existing keys, including changes of the open entry */
-    int64_t expiring;       /* number of existing keys with an expiry */
+    bool is_complete;        /* every existing key is in memory */
+    bool counts_changed;     /* the open entry must write the N row with the counts */
+    struct key_totals delta; /* see cache_begin_delta */
+    int64_t keys;            /* number of existing keys, including changes of the open entry */
+    int64_t expiring;        /* number of existing keys with an expiry */
     /* Bytes of all existing keys and values, in memory or not (cache_counted_size). The changes of
      * the open entry are not included. */
     int64_t size;
@@ -203,7 +203,7 @@ struct object_cache {
     const struct slot_rules *slot_rules; /* of the cluster, for slot_of_key; may be NULL */
     uint16_t first_slot, last_slot;      /* the cluster slots of this shard; initially all slots */
     bool is_replica;                     /* this node is not the leader of the shard */
-    uint16_t tally_slot;                 /* see cache_begin_tally; 0: there is no tally */
+    uint16_t delta_slot;                 /* see cache_begin_delta; 0: there is no delta */
     bool is_scratch, has_rows_in_memory; /* see struct cache_shard */
     bool drops_applied_strings;          /* see cache_drop_applied_strings */
     uint64_t hash_seed;
@@ -732,19 +732,19 @@ void cache_check_invariants(const struct object_cache *cache);
 
 /* ---- splits ---- */
 
-/* From now on, keyspace.tally has the sum of the changes that closed entries make to the keys from
- * this slot on. The tally ends by itself at a change whose keys are unknown here, such as an entry
+/* From now on, keyspace.delta has the sum of the changes that closed entries make to the keys from
+ * this slot on. The delta ends by itself at a change whose keys are unknown here, such as an entry
  * of another leader. REQUIRES: no entry is open, and first_slot > 0. */
-void cache_begin_tally(struct object_cache *cache, uint16_t first_slot);
+void cache_begin_delta(struct object_cache *cache, uint16_t first_slot);
 
-static inline bool cache_has_tally(const struct object_cache *cache)
+static inline bool cache_has_delta(const struct object_cache *cache)
 {
-    return cache->tally_slot != 0;
+    return cache->delta_slot != 0;
 }
 
-static inline void cache_end_tally(struct object_cache *cache)
+static inline void cache_end_delta(struct object_cache *cache)
 {
-    cache->tally_slot = 0;
+    cache->delta_slot = 0;
 }
 
 /* Drops all objects and key filters, because some keys belong to another shard now. REQUIRES: all

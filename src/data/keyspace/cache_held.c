@@ -303,7 +303,7 @@ void cache_add_prepared_participant(struct object_cache *cache, const struct txn
     ASSERT(!cache_is_holding(cache));
     cache_add_rows(cache, prepared->rows);
     cache->map_index = cache->open_index;
-    cache_end_tally(cache);
+    cache_end_delta(cache);
     struct txn_delta delta;
     for (struct bytes rest = prepared->deltas; txn_delta_next(&rest, &delta);) {
         struct keyspace *keyspace = cache_use_keyspace_of_row(cache, delta.ksid);

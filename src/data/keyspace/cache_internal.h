@@ -154,7 +154,7 @@ enum { CACHE_ROW_MEMORY = 24 };
 /* Updates the size that the K row of a changed object will contain. Returns cache_counted_size. */
 uint64_t cache_measure_object(const struct object_cache *cache, struct object *object);
 /* Adds the difference between `size` and slot->logged_size to the size of the keyspace, and the
- * change to the tally. Only a key that does not exist has the size 0. */
+ * change to the delta. Only a key that does not exist has the size 0. */
 void cache_record_size(const struct object_cache *cache, const struct cache_slot *slot,
                        uint64_t size, bool has_expiry);
 

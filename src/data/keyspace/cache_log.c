@@ -40,7 +40,7 @@ static void append_keyspace_ids(struct object_cache *cache, struct buf *rows)
 static void append_key_counts(struct keyspace *keyspace, struct buf *rows)
 {
     database_append_counts(rows, keyspace->id,
-                           (struct key_tally){keyspace->keys, keyspace->expiring, keyspace->size});
+                           (struct key_totals){keyspace->keys, keyspace->expiring, keyspace->size});
     keyspace->counts_changed = false;
 }
 
@@ -157,12 +157,12 @@ uint64_t cache_measure_object(const struct object_cache *cache, struct object *o
     return cache_counted_size(cache, object);
 }
 
-void cache_begin_tally(struct object_cache *cache, uint16_t first_slot)
+void cache_begin_delta(struct object_cache *cache, uint16_t first_slot)
 {
     ASSERT(!cache->is_open && first_slot > 0);
-    cache->tally_slot = first_slot;
+    cache->delta_slot = first_slot;
     CACHE_FOR_EACH(database, cache)
-        database->keyspace->tally = (struct key_tally){0};
+        database->keyspace->delta = (struct key_totals){0};
 }
 
 /* The size of the keyspace may come from a wrong N row, so it is kept above 0 (L11). */
@@ -170,10 +170,10 @@ void cache_record_size(const struct object_cache *cache, const struct cache_slot
                        uint64_t size, bool has_expiry)
 {
     struct keyspace *keyspace = slot->keyspace;
-    if (cache_has_tally(cache) && slot->object->order >> 48 >= cache->tally_slot) {
-        keyspace->tally.keys += (size > 0) - (slot->logged_size > 0);
-        keyspace->tally.expiring += has_expiry - slot->had_expiry;
-        keyspace->tally.size += (int64_t)(size - slot->logged_size);
+    if (cache_has_delta(cache) && slot->object->order >> 48 >= cache->delta_slot) {
+        keyspace->delta.keys += (size > 0) - (slot->logged_size > 0);
+        keyspace->delta.expiring += has_expiry - slot->had_expiry;
+        keyspace->delta.size += (int64_t)(size - slot->logged_size);
     }
     if (size == slot->logged_size)
         return;
@@ -465,7 +465,7 @@ static void assign_applied_keyspaces(struct object_cache *cache)
             continue;
         database->keyspace->next = replaced;
         replaced = database->keyspace;
-        cache_end_tally(cache);
+        cache_end_delta(cache);
     }
     CACHE_FOR_EACH(database, cache) {
         if (database->keyspace->id == database->applied_id)
@@ -563,7 +563,7 @@ void cache_mirror_entry(struct object_cache *cache, uint64_t index, struct bytes
     ASSERT(cache->flushes.count == 0);
     ASSERT(cache->head == cache->tail && !cache->is_open && index > cache->released);
     cache->released = index;
-    cache_end_tally(cache);
+    cache_end_delta(cache);
     struct row row;
     struct row_key key;
     while (rows_next(&rows, &row) == ROWS_OK) {
@@ -701,7 +701,7 @@ void cache_encode_and_undo_open_entry(struct object_cache *cache, struct buf *ro
     cache->changes = NULL;
     cache_close_entry(cache, rows);
     cache->changes = changes;
-    cache_end_tally(cache);
+    cache_end_delta(cache);
     return_to_applied_state(cache);
 }
 

@@ -75,7 +75,7 @@ bool database_decode_counts(struct bytes value, int64_t *keys, int64_t *expiring
     return *keys <= KEYS_MAX && *expiring >= 0 && *expiring <= *keys && *size >= 0;
 }
 
-void database_append_counts(struct buf *rows, uint32_t ksid, struct key_tally counts)
+void database_append_counts(struct buf *rows, uint32_t ksid, struct key_totals counts)
 {
     uint8_t key[5] = {ROW_KIND_KEYSPACE};
     put_be32(key + 1, ksid);

@@ -42,4 +42,4 @@ MUST_USE bool database_decode_counts(struct bytes value, int64_t *keys, int64_t 
                                      int64_t *size);
 
 /* Appends the put of an N row. */
-void database_append_counts(struct buf *rows, uint32_t ksid, struct key_tally counts);
+void database_append_counts(struct buf *rows, uint32_t ksid, struct key_totals counts);

@@ -21,7 +21,7 @@ struct splitter {
     enum phase phase;
     struct split_order order;
     uint64_t term;       /* of the leadership of the parent */
-    uint64_t view_index; /* The tally has the entries after this one. */
+    uint64_t view_index; /* The delta has the entries after this one. */
     struct upper_keys *upper;
     uint64_t due_us;
     struct {
@@ -58,7 +58,7 @@ static void end_attempt(struct splitter *splitter)
     splitter->upper = NULL;
     splitter->phase = PHASE_IDLE;
     es->locks.refuses_participants = false;
-    cache_end_tally(es->cache);
+    cache_end_delta(es->cache);
 }
 
 /* An import relies on the table of slots, and a map in memory has no clones. */
@@ -91,7 +91,7 @@ static void begin_attempt(struct splitter *splitter)
         return;
     exec_activate(es);
     open_entry_close(es);
-    cache_begin_tally(es->cache, splitter->order.slot);
+    cache_begin_delta(es->cache, splitter->order.slot);
     splitter->phase = PHASE_AWAITS_VIEW;
     splitter->term = es->leadership.term;
     splitter->view_index = shard_last_index(es->shard);
@@ -135,20 +135,20 @@ static int64_t limit_part(int64_t part, int64_t total)
 static void append_counts(const struct splitter *splitter, const struct keyspace *keyspace,
                           struct buf *parent_rows, struct buf *child_rows)
 {
-    struct key_tally all = {keyspace->keys, keyspace->expiring, keyspace->size};
+    struct key_totals all = {keyspace->keys, keyspace->expiring, keyspace->size};
     if (keyspace->database == KEYSPACE_TOKENS) { /* Both halves keep all tokens. */
         database_append_counts(child_rows, keyspace->id, all);
         return;
     }
-    struct key_tally upper = upper_keys_of_keyspace(splitter->upper, keyspace->id);
-    struct key_tally since =
-        NODE_MUTANT(splits_count_old_keys) ? (struct key_tally){0} : keyspace->tally;
+    struct key_totals upper = upper_keys_of_keyspace(splitter->upper, keyspace->id);
+    struct key_totals since =
+        NODE_MUTANT(splits_count_old_keys) ? (struct key_totals){0} : keyspace->delta;
     upper.keys = limit_part(upper.keys + since.keys, all.keys);
     upper.expiring = limit_part(upper.expiring + since.expiring, upper.keys);
     upper.size = limit_part(upper.size + since.size, all.size);
     if (upper.keys == 0)
         return;
-    struct key_tally lower = {.keys = all.keys - upper.keys, .size = all.size - upper.size};
+    struct key_totals lower = {.keys = all.keys - upper.keys, .size = all.size - upper.size};
     lower.expiring = limit_part(all.expiring - upper.expiring, lower.keys);
     database_append_counts(parent_rows, keyspace->id, lower);
     database_append_counts(child_rows, keyspace->id, upper);
@@ -200,7 +200,7 @@ static void continue_attempt(struct splitter *splitter)
     if (exec_is_lent(es) || (splitter->upper != NULL && upper_keys_is_busy(splitter->upper)))
         return;
     if (!exec_leads(es) || es->leadership.term != splitter->term || !may_split(es) ||
-        !cache_has_tally(es->cache))
+        !cache_has_delta(es->cache))
         end_attempt(splitter);
     else if (splitter->phase == PHASE_COUNTS)
         continue_counting(splitter);

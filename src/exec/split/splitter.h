@@ -1,6 +1,6 @@
 /* The work of a leader for a split (raft/snapshot/SPLITS.md). The catalog entry CATALOG_SPLIT
  * orders it. The N rows of both halves must be exact in the split entry, so the leader counts the
- * upper half in a view, and adds the changes since that view (cache_begin_tally).
+ * upper half in a view, and adds the changes since that view (cache_begin_delta).
  *
  *   idle --order--> awaits the view --> counts --> drains --> proposes the split entry --> idle
  *

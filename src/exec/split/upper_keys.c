@@ -11,7 +11,7 @@ enum { JOB_SIZE = 4 << 20, ROW_COST = 512 };
 
 struct counted_keyspace {
     uint32_t ksid;
-    struct key_tally tally;
+    struct key_totals totals;
 };
 
 struct upper_keys {
@@ -72,7 +72,7 @@ static void seek_keyspace(struct upper_keys *upper, uint32_t ksid)
     buf_free(&from);
 }
 
-static struct key_tally *tally_of(struct upper_keys *upper, uint32_t ksid)
+static struct key_totals *totals_of(struct upper_keys *upper, uint32_t ksid)
 {
     struct counted_keyspace *last = NULL;
     if (upper->counted.size > 0)
@@ -81,7 +81,7 @@ static struct key_tally *tally_of(struct upper_keys *upper, uint32_t ksid)
         last = (void *)buf_extend(&upper->counted, sizeof(*last));
         *last = (struct counted_keyspace){.ksid = ksid};
     }
-    return &last->tally;
+    return &last->totals;
 }
 
 /* Returns false if the row is damaged. */
@@ -95,10 +95,10 @@ static bool count_row(struct upper_keys *upper, struct bytes key_row, struct byt
         seek_keyspace(upper, key.ksid);
         return true;
     }
-    struct key_tally *tally = tally_of(upper, key.ksid);
-    tally->keys++;
-    tally->expiring += head.expire_ms != 0;
-    tally->size += (int64_t)head_row_recorded_size(key.name.size, &head);
+    struct key_totals *totals = totals_of(upper, key.ksid);
+    totals->keys++;
+    totals->expiring += head.expire_ms != 0;
+    totals->size += (int64_t)head_row_recorded_size(key.name.size, &head);
     return true;
 }
 
@@ -151,11 +151,11 @@ static int compare_with_ksid(const void *ksid, const void *counted)
     return (wanted > found) - (wanted < found);
 }
 
-struct key_tally upper_keys_of_keyspace(const struct upper_keys *upper, uint32_t ksid)
+struct key_totals upper_keys_of_keyspace(const struct upper_keys *upper, uint32_t ksid)
 {
     const struct counted_keyspace *found = NULL;
     if (upper->counted.size > 0)
         found = bsearch(&ksid, upper->counted.data, upper->counted.size / sizeof(*found),
                         sizeof(*found), compare_with_ksid);
-    return found == NULL ? (struct key_tally){0} : found->tally;
+    return found == NULL ? (struct key_totals){0} : found->totals;
 }

@@ -20,4 +20,4 @@ const char *upper_keys_error(struct upper_keys *upper); /* NULL: there is none *
  * REQUIRES: there is no error. */
 bool upper_keys_continue(struct upper_keys *upper, struct worker *readers);
 
-struct key_tally upper_keys_of_keyspace(const struct upper_keys *upper, uint32_t ksid);
+struct key_totals upper_keys_of_keyspace(const struct upper_keys *upper, uint32_t ksid);

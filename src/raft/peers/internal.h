@@ -302,7 +302,8 @@ void peers_update_member(struct peers *peers, struct peer *peer);
 /* The part of peers_update_member that closes no link. */
 void peers_update_address(const struct peers *peers, struct peer *peer);
 void peers_close_links_without_cluster(struct peers *peers);
-/* Closes the connections of all channels, and dials again without a delay. */
+/* Closes the connections of all channels, and dials again without a delay. If only one were closed,
+ * watch.c of the peer would take it for dead. */
 void peers_renew_links(struct peers *peers, struct peer *peer);
 /* Returns whether this node dials the peer. Of two nodes, the one with the smaller id dials. */
 static inline bool peers_is_dialler(const struct peers *peers, const struct peer *peer)

@@ -69,7 +69,6 @@ static bool has_expired(const struct peers *peers, const struct link *link)
     return link != NULL && link->deadline_us != 0 && peers->now.boot_us >= link->deadline_us;
 }
 
-/* All channels are closed together. Otherwise watch.c of the peer would take one for dead. */
 static void renew_links(struct peers *peers, struct peer *peer)
 {
     peers_renew_links(peers, peer);
