@@ -1,186 +1,150 @@
 --------------------------------- MODULE Moves ---------------------------------
 (***************************************************************************)
-(* This model describes law L16: a deleted replica never returns.  The     *)
-(* catalog's record moves a replica from node 3 to node 4, and then back.  *)
+(* This model describes law L16: a deleted replica keeps its promises.     *)
+(* A replica moves from node 3 to node 4, and then back.  Each move is     *)
+(* three changes of the member list: the leader adds a learner, promotes   *)
+(* the learner, and removes the old voter.                                 *)
 (*                                                                         *)
-(* The shard's leader follows the record, one change of the member list at *)
-(* a time, and reports committed lists to the catalog.  A member is a node *)
-(* and the version of the record that added it.  The reported list is the  *)
-(* tombstone of the members that it lacks.                                 *)
+(* The leader announces its applied position and the member list at this   *)
+(* position.  A node deletes its replica if the list lacks the node, and   *)
+(* its log is not more up-to-date than the position.  The node discards    *)
+(* its rows, and keeps an empty log that starts at the position.           *)
 (*                                                                         *)
-(* A replica that is created again has forgotten its votes and entries.    *)
-(* If it counted as the same member, a node with an old list could be      *)
-(* elected with its vote (src/raft/membership/REJOIN.md).                  *)
-(*                                                                         *)
-(* Only node 3 deletes and creates replicas here.  Elections appear only   *)
-(* in an invariant.                                                        *)
+(* Every committed entry is a member list, and a log is represented by its *)
+(* last entry.  Elections appear only in an invariant.                     *)
 (***************************************************************************)
 EXTENDS Naturals, Sequences, FiniteSets
 
 CONSTANTS
-    Commits,    \* the sets of nodes that may commit a list together
-    MaxLists,
+    Commits,    \* the sets of nodes that may commit an entry together
+    Deleters,   \* the nodes that may delete their replica
+    Losses,     \* the indexes at which a proposal may be lost; at most one proposal is lost
     Gap         \* the rule that this configuration leaves out; "none": the design
 
 ASSUME Gap \in {
     "none",
-    "older records are ignored",
-    "reported lists are committed",
-    "older reports are ignored",
-    "a deletion waits for the report",
-    "a deletion waits for the flush",
-    "a row spares newer members",
-    "a creation checks the row",
-    "votes name the version"}
+    "announced lists are committed",
+    "a longer log is kept",
+    "the position is kept",
+    "a promotion waits for the rows",
+    "a promotion waits for the entry",
+    "one answer reports rows and entry"}
 
 Without(rule) == Gap = rule
 
 VARIABLES
-    lists,      \* the committed member lists [index, version, added, voters]; added[n] = 0: no member
-    open,       \* {the list that is proposed, but not committed}, or {}
-    held,       \* held[n]: the index of the newest list in the log of node n; 0: an empty log
-    reported,   \* the catalog's row: what the newest reported list contains about node 3
-    applied,    \* the row that node 3 has applied
-    flushed,    \* the row that node 3 has flushed
-    replica,    \* the version in the identity of the replica on node 3; 0: no replica
-    deleted     \* the versions of the replicas that node 3 has deleted; only invariants read it
-
-shard == <<lists, open, held>>
+    committed,  \* the committed entries [index, term, voters, learners]
+    open,       \* {the entry that is proposed, but not committed}, or {}
+    term,       \* the term of the leader
+    last,       \* last[n]: the last entry in the log of node n, or the log start if the log is empty
+    hasRows,    \* the nodes that have rows
+    hadRows     \* the learners that have reported rows in an earlier answer; only a gap uses this variable
 
 Node == {1, 2, 3, 4}
-Version == {1, 2, 3}
-Wanted(version) == IF version = 2 THEN {1, 2, 4} ELSE {1, 2, 3}
+Mover == {3, 4}
 
-First == [index |-> 1, version |-> 1, added |-> [n \in Node |-> IF n = 4 THEN 0 ELSE 1], voters |-> {1, 2, 3}]
-Row(list) == [index |-> list.index, version |-> list.version, added |-> list.added[3]]
+\* The voters and the learners of the entry at each index.
+Voters == <<{1, 2, 3}, {1, 2, 3}, {1, 2, 3, 4}, {1, 2, 4}, {1, 2, 4}, {1, 2, 3, 4}, {1, 2, 3}>>
+Learners == <<{}, {4}, {}, {}, {3}, {}, {}>>
+
+Entry(i, t) == [index |-> i, term |-> t, voters |-> Voters[i], learners |-> Learners[i]]
+NoEntry == [index |-> 0, term |-> 0, voters |-> {}, learners |-> {}]
 
 Init ==
-    /\ lists = <<First>>
+    /\ committed = <<Entry(1, 1)>>
     /\ open = {}
-    /\ held = [n \in Node |-> IF n = 4 THEN 0 ELSE 1]
-    /\ reported = Row(First)
-    /\ applied = Row(First)
-    /\ flushed = Row(First)
-    /\ replica = 1
-    /\ deleted = {}
+    /\ term = 1
+    /\ last = [n \in Node |-> IF n = 4 THEN NoEntry ELSE Entry(1, 1)]
+    /\ hasRows = {1, 2, 3}
+    /\ hadRows = {}
 
-Last == lists[Len(lists)]
-IsMember(n) == Last.added[n] # 0
-Answers(n, list) == (n # 3) \/ (replica = list.added[3])
-IsQuorum(Q, list) == (Cardinality(Q) * 2) > Cardinality(list.voters)
+Newest == committed[Len(committed)]
+Members(entry) == entry.voters \cup entry.learners
+IsQuorum(Q, entry) == (Cardinality(Q) * 2) > Cardinality(entry.voters)
+
+\* Raft's order of logs: a is more up-to-date than b.
+IsAhead(a, b) == (a.term > b.term) \/ ((a.term = b.term) /\ (a.index > b.index))
 
 \* ---------------------------------------------------------- the shard's leader
-\* The leader's replica of the catalog may lag, so it may follow any version of the record.
-MayFollow(version) ==
-    /\ (open = {}) /\ (Len(lists) < MaxLists)
-    /\ (version >= Last.version) \/ Without("older records are ignored")
+\* If a list has a learner, then the entry of this list has added the learner, and the next entry promotes it.
+MayPromote(n) ==
+    /\ (n \in hasRows) \/ (n \in hadRows) \/ Without("a promotion waits for the rows")
+    /\ ~IsAhead(Newest, last[n]) \/ Without("a promotion waits for the entry")
 
-Propose(version, n, added, voters) ==
-    /\ open' = {[index |-> Len(lists) + 1, version |-> version,
-                 added |-> [m \in Node |-> IF m = n THEN added ELSE Last.added[m]], voters |-> voters]}
-    /\ UNCHANGED <<lists, held, reported, applied, flushed, replica, deleted>>
+Propose ==
+    /\ (open = {}) /\ (Len(committed) < Len(Voters))
+    /\ \A n \in Newest.learners : MayPromote(n)
+    /\ open' = {Entry(Len(committed) + 1, term)}
+    /\ hadRows' = {}
+    /\ UNCHANGED <<committed, term, last, hasRows>>
 
-AddLearner(version, n) ==
-    /\ MayFollow(version) /\ (n \in Wanted(version)) /\ ~IsMember(n)
-    /\ Propose(version, n, version, Last.voters)
+RememberRows(n) ==
+    /\ Without("one answer reports rows and entry")
+    /\ (open = {}) /\ (n \in Newest.learners) /\ (n \in hasRows)
+    /\ hadRows' = hadRows \cup {n}
+    /\ UNCHANGED <<committed, open, term, last, hasRows>>
 
-Promote(version, n) ==
-    /\ MayFollow(version) /\ (n \in (Wanted(version) \ Last.voters)) /\ IsMember(n) /\ Answers(n, Last)
-    /\ Propose(version, n, Last.added[n], Last.voters \cup {n})
-
-Remove(version, n) ==
-    /\ MayFollow(version) /\ (n \notin Wanted(version)) /\ IsMember(n)
-    /\ Wanted(version) \subseteq Last.voters
-    /\ Propose(version, n, 0, Last.voters \ {n})
-
-\* The members of Q catch up, and store the list.
+\* The nodes of Q catch up, and store the entry.  They need no rows for that.
 Commit(Q) ==
-    /\ \E list \in open :
-          /\ (Q \subseteq list.voters) /\ IsQuorum(Q, list) /\ (\A n \in Q : Answers(n, list))
-          /\ lists' = Append(lists, list)
-    /\ held' = [n \in Node |-> IF n \in Q THEN Len(lists) + 1 ELSE held[n]]
+    /\ \E entry \in open :
+          /\ (Q \subseteq entry.voters) /\ IsQuorum(Q, entry)
+          /\ committed' = Append(committed, entry)
+          /\ last' = [n \in Node |-> IF n \in Q THEN entry ELSE last[n]]
     /\ open' = {}
-    /\ UNCHANGED <<reported, applied, flushed, replica, deleted>>
+    /\ UNCHANGED <<term, hasRows, hadRows>>
 
-LoseProposal ==
-    /\ open # {}
+\* A new leader lacks the proposal.  Node 3 may have stored the proposal and a write that follows it.
+\* The log of node 3 can then have a higher index than an announced position, but a lower term.
+LoseProposal(isStored) ==
+    /\ term = 1
+    /\ \E entry \in open :
+          /\ entry.index \in Losses
+          /\ last' = IF isStored THEN [last EXCEPT ![3] = [entry EXCEPT !.index = entry.index + 1]] ELSE last
     /\ open' = {}
-    /\ UNCHANGED <<lists, held, reported, applied, flushed, replica, deleted>>
+    /\ term' = 2
+    /\ UNCHANGED <<committed, hasRows, hadRows>>
 
-\* ----------------------------------------------------------------- the catalog
-\* Reports may be late.  Only the lists that add or remove node 3 make a difference.
-Reports ==
-    {lists[i] : i \in {k \in 1..Len(lists) : IF k = 1 THEN TRUE ELSE lists[k].added[3] # lists[k - 1].added[3]}}
+\* --------------------------------------------------------------- nodes 3 and 4
+\* Messages may be late, so a node may receive entries and snapshots after its removal.
+Receive(n, i) ==
+    /\ i <= Len(committed)
+    /\ IsAhead(committed[i], last[n])
+    /\ last' = [last EXCEPT ![n] = committed[i]]
+    /\ UNCHANGED <<committed, open, term, hasRows, hadRows>>
 
-Report ==
-    /\ \E list \in (IF Without("reported lists are committed") THEN open ELSE Reports) :
-          /\ (list.index > reported.index) \/ Without("older reports are ignored")
-          /\ reported' = Row(list)
-    /\ UNCHANGED <<shard, applied, flushed, replica, deleted>>
+\* A snapshot gives a node its rows.  The action Receive models the effect of the snapshot on the log.
+InstallRows(n) ==
+    /\ (n \notin hasRows) /\ (last[n].index > 0)
+    /\ hasRows' = hasRows \cup {n}
+    /\ UNCHANGED <<committed, open, term, last, hadRows>>
 
-\* ---------------------------------------------------------------------- node 3
-Apply ==
-    /\ applied # reported
-    /\ applied' = reported
-    /\ UNCHANGED <<shard, reported, flushed, replica, deleted>>
+\* An announcement may be arbitrarily late, so a node may receive any committed entry as an announcement.
+Announcements ==
+    {committed[i] : i \in 1..Len(committed)} \cup (IF Without("announced lists are committed") THEN open ELSE {})
 
-Flush ==
-    /\ flushed # applied
-    /\ flushed' = applied
-    /\ UNCHANGED <<shard, reported, applied, replica, deleted>>
-
-Restart ==
-    /\ applied # flushed
-    /\ applied' = flushed
-    /\ UNCHANGED <<shard, reported, flushed, replica, deleted>>
-
-\* A list with a higher version that lacks the member proves that no later list has it.
-IsRemoved(version, row) == (row.version > version) /\ (row.added # version)
-
-Delete ==
-    /\ replica # 0
-    /\ \/ IsRemoved(replica, flushed)
-       \/ Without("a deletion waits for the flush") /\ IsRemoved(replica, applied)
-       \/ Without("a deletion waits for the report") /\ (\E v \in Version : (v > replica) /\ (3 \notin Wanted(v)))
-       \/ Without("a row spares newer members") /\ (flushed.added = 0)
-    /\ replica' = 0
-    /\ deleted' = deleted \cup {replica}
-    /\ held' = [held EXCEPT ![3] = 0]
-    /\ UNCHANGED <<lists, open, reported, applied, flushed>>
-
-\* The cause is anything that has ever named this member: a late message of a leader, or the table of
-\* the parent from which the shard was split.
-Create(version) ==
-    /\ replica = 0
-    /\ (\E i \in 1..Len(lists) : lists[i].added[3] = version) \/ (\E list \in open : list.added[3] = version)
-    /\ ~IsRemoved(version, applied) \/ Without("a creation checks the row")
-    /\ replica' = version
-    /\ UNCHANGED <<shard, reported, applied, flushed, deleted>>
+Delete(n) ==
+    /\ last[n].index > 0
+    /\ \E entry \in Announcements :
+          /\ n \notin Members(entry)
+          /\ ~IsAhead(last[n], entry) \/ Without("a longer log is kept")
+          /\ last' = [last EXCEPT ![n] = IF Without("the position is kept") THEN NoEntry ELSE entry]
+    /\ hasRows' = hasRows \ {n}
+    /\ UNCHANGED <<committed, open, term, hadRows>>
 
 Next ==
-    \/ \E version \in Version, n \in {3, 4} : AddLearner(version, n) \/ Promote(version, n) \/ Remove(version, n)
+    \/ Propose
     \/ \E Q \in Commits : Commit(Q)
-    \/ LoseProposal
-    \/ Report
-    \/ Apply
-    \/ Flush
-    \/ Restart
-    \/ Delete
-    \/ \E version \in Version : Create(version)
+    \/ \E isStored \in {TRUE, FALSE} : LoseProposal(isStored)
+    \/ \E n \in Mover, i \in 1..7 : Receive(n, i)
+    \/ \E n \in Mover : InstallRows(n) \/ RememberRows(n)
+    \/ \E n \in Deleters : Delete(n)
 
 \* ------------------------------------------------------------------ invariants
-NeverReturns == replica \notin deleted
+\* Every voter of the newest committed list has its rows.
+VotersHaveRows == Newest.voters \subseteq hasRows
 
-\* The newest committed list has no member whose replica was deleted.
-MembersAreKept == Last.added[3] \notin deleted
-
-Votes(v, c) ==
-    /\ held[v] <= held[c]
-    /\ Answers(v, lists[held[c]]) \/ ((replica # 0) /\ Without("votes name the version"))
-
-\* A node that lacks a committed list gets no quorum of the voters of its own list.
+\* A node that lacks a committed entry gets no quorum of the voters of its own list.  Nodes without rows vote, too.
 NoStaleLeader ==
     \A c \in Node :
-        IF held[c] \in {0, Len(lists)} THEN TRUE
-        ELSE ~IsQuorum({v \in lists[held[c]].voters : Votes(v, c)}, lists[held[c]])
+        IsAhead(Newest, last[c]) => ~IsQuorum({v \in last[c].voters : ~IsAhead(last[v], last[c])}, last[c])
 ================================================================================
