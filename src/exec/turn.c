@@ -159,14 +159,6 @@ static void record_commit_duration(struct exec *exec, const struct entry *entry)
         histogram_add(&exec->histograms.commits, wall_us - entry_stamp_us(entry));
 }
 
-static void report_entry(const struct exec_shard *es, uint64_t index, struct bytes rows,
-                         bool is_flush_reported)
-{
-    if (!is_flush_reported && events_rows_change_databases(rows))
-        events_report_any_change(es->exec, es->id, index);
-    events_report_changes(es, index, rows);
-}
-
 static void apply_own_entry(struct exec_shard *es, const struct entry *entry, struct bytes rows)
 {
     const struct exec *exec = es->exec;
@@ -217,7 +209,7 @@ static void apply_entry(struct exec_shard *es, const struct entry *entry)
     bool is_flush_reported = has_transactions && txn_positions_note(es, entry->index, rows);
     if (es->exec->tracks_changes && has_rows &&
         (is_own || !NODE_MUTANT(followers_invalidate_nothing)))
-        report_entry(es, entry->index, rows, is_flush_reported);
+        events_report_entry(es, entry->index, rows, is_flush_reported);
     if (es->events.queue.size > 0)
         events_publish_applied(es, entry);
     buf_free(&copy);

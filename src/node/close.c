@@ -102,14 +102,15 @@ void node_close_components(struct node *node)
     upgrade_free(node->upgrade);
     membership_free(node->membership);
     health_free(node->health);
-    peers_close(node->peers);
     read_index_free(node->read_index);
     ports_disconnect(node->ports);
     observe_free(node->observe);
     admin_free(node->admin);
     saves_free(node->saves);
+    placement_free(node->placement);
     archive_close(node->archive); /* after its readers */
     cuts_free(node->cuts);        /* after the owners of cuts, and before the shards */
+    peers_close(node->peers);     /* Readers and cuts end their sessions with other nodes. */
     watermarks_free(node->watermarks);
     resident_free(node->resident);
     active_set_detach(&node->replicas);

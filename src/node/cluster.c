@@ -443,7 +443,10 @@ void node_flush_links(struct node *node)
 
 void node_flush_late_messages(struct node *node)
 {
-    if (node->peers != NULL)
+    /* With placement, late answers to the readers and cuts of other nodes may be queued, too. */
+    if (placement_is_on(node->placement))
+        node_flush_links(node);
+    else if (node->peers != NULL)
         peers_flush_new_requests(node->peers);
 }
 

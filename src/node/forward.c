@@ -118,7 +118,7 @@ void node_delete_receipts(struct node *node)
             continue;
         log.applied_index = shard_applied_index(shard);
         log.next_index = shard_next_index(shard);
-        log.nodes = shard_members(shard);
+        log.nodes = placement_is_on(node->placement) ? node_members(node) : shard_members(shard);
         struct buf rows = {0};
         forward_server_delete_receipts(node->forward_server, id, &log, node->now.boot_us, &rows);
         if (rows.size > 0)

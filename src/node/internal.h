@@ -19,6 +19,7 @@
 #include "ops/export/saves.h"
 #include "ops/import/upstream.h"
 #include "ops/observe/observe.h"
+#include "ops/placement/placement.h"
 #include "ops/sentinel/sentinel.h"
 #include "raft/group/active_set.h"
 #include "raft/membership/cluster_list.h"
@@ -111,6 +112,7 @@ struct node {
     struct archive *archive;
     struct saves *saves;
     struct membership *membership;
+    struct placement *placement;
     struct upgrade *upgrade;
     struct snapshots *snapshots;
     struct health *health;

@@ -20,6 +20,7 @@
 #include "node/internal.h"
 #include "ops/cluster/cluster_state.h"
 #include "raft/group/openings.h"
+#include "raft/group/remote.h"
 #include "raft/peers/peers_metrics.h"
 #include "raft/snapshot/snapshot_metrics.h"
 #include "raft/wal/journal.h"
@@ -287,6 +288,8 @@ static bool open_next_shard(struct node *node, struct shard_openings *openings, 
         return false;
     replicas_add(&node->replicas, shard); /* node_close closes what is open. */
     shard_set_election_timeout(shard, node->limits.election_timeout_us);
+    if (id > 0 && shard_has_lost_rows(shard) && !shard_has_own_member(shard))
+        buf_clear(error); /* The shard is on other nodes, or has not arrived yet. */
     if (error->size > 0) {
         log_write(node->log, LOG_LEVEL_WARNING, "Shard %u: recovery: %s%.*s", id,
                   shard_has_lost_rows(shard)
@@ -658,6 +661,7 @@ static void open_cuts(struct node *node)
         .exec = node->exec,
     });
     node->cuts = cuts_new(&(struct cuts_options){
+        .rpc = peers_rpc(node->peers),
         .now = &node->now,
         .replicas = &node->replicas,
         .exec = node->exec,
@@ -687,6 +691,7 @@ static void open_archive(struct node *node)
         .dir = node->config->dir,
         .cluster_id = node->directory.identity.cluster_id,
         .replicas = &node->replicas,
+        .rpc = peers_rpc(node->peers),
         .exec = node->exec,
         .watermarks = node->watermarks,
         .writer = node->workers.archive,
@@ -695,6 +700,28 @@ static void open_archive(struct node *node)
         .now = &node->now,
         .keep_us = node_archive_keep_us(node),
         .is_memory_only = node->config->memory_only,
+    });
+}
+
+static void open_placement(struct node *node)
+{
+    node->placement = placement_new(&(struct placement_options){
+        .config = node->config,
+        .log = node->log,
+        .now = &node->now,
+        .node_id = node_id(node),
+        .disk_size = node->directory.disk_size,
+        .disk_reserve = &node->limits.health.disk_reserve,
+        .replicas = &node->replicas,
+        .slot_map = &node->slot_map,
+        .peers = node->peers,
+        .rpc = peers_rpc(node->peers),
+        .health = node->health,
+        .membership = node->membership,
+        .snapshots = node->snapshots,
+        .exec = node->exec,
+        .cuts = node->cuts,
+        .archive = node->archive,
     });
 }
 
@@ -749,6 +776,7 @@ static bool open_admin(struct node *node, uint64_t start_us, struct buf *error)
         .archive = node->archive,
         .saves = node->saves,
         .membership = node->membership,
+        .placement = node->placement,
         .upgrade = node->upgrade,
         .health = node->health,
         .peers = node->peers,
@@ -775,6 +803,7 @@ static void add_metrics(struct node *node)
     metrics_add(node->metrics, &wal_metrics, node->wal);
     metrics_add(node->metrics, &wal_histograms, node->wal);
     archive_add_metrics(node->archive, node->metrics);
+    placement_add_metrics(node->placement, node->metrics);
     snapshots_add_metrics(node->snapshots, node->metrics);
     if (node->peers != NULL)
         metrics_add(node->metrics, &peers_metrics, node->peers);
@@ -828,6 +857,7 @@ static bool open_components(struct node *node, struct buf *error)
         return false;
     node_open_forwarding(node);
     open_read_index(node);
+    open_placement(node);
     open_saves(node);
     node_open_watchdog(node);
     node->resident = resident_new(node->exec, node->workers.freer, node->directory.values);

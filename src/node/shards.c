@@ -39,13 +39,11 @@ static bool take_newer_table(const struct shard *shard, struct slot_table *table
     return true;
 }
 
-static void grow_to_table_of(struct node *node, const struct shard *owner)
+static void grow_to_table(struct node *node, const struct slot_table *table)
 {
-    struct slot_table table = *slot_map_table(&node->slot_map);
     struct shard *children[SLOT_TABLE_SHARDS_MAX];
     uint32_t first = node->replicas.shard_count;
-    (void)take_newer_table(owner, &table);
-    for (uint32_t id = first; id < table.shard_count; id++) {
+    for (uint32_t id = first; id < table->shard_count; id++) {
         if ((children[id] = node_open_child(node, id)) != NULL)
             continue;
         /* Without the child, this node would route its keys to the parent (L14). */
@@ -54,12 +52,12 @@ static void grow_to_table_of(struct node *node, const struct shard *owner)
             shard_close(children[id]);
         return;
     }
-    slot_map_set_table(&node->slot_map, &table);
-    for (uint32_t id = first; id < table.shard_count; id++)
+    slot_map_set_table(&node->slot_map, table);
+    for (uint32_t id = first; id < table->shard_count; id++)
         add_shard(node, children[id]);
     server_update_shards(node->server);
-    log_write(node->log, LOG_LEVEL_NOTICE, "Shard %u has split; the cluster has %u shards",
-              shard_id(owner), table.shard_count);
+    log_write(node->log, LOG_LEVEL_NOTICE, "A shard has split; the cluster has %u shards",
+              table->shard_count);
     if (wal_group_count(node->wal) == node->replicas.shard_count) {
         wal_recovery_free(node->early_children);
         node->early_children = NULL;
@@ -69,9 +67,13 @@ static void grow_to_table_of(struct node *node, const struct shard *owner)
 void node_follow_splits(struct node *node)
 {
     ACTIVE_SET_FOR_EACH(&node->replicas, id) {
-        if (shard_slots_version(node_shard(node, id)) > node->replicas.shard_count)
-            grow_to_table_of(node, node_shard(node, id));
+        struct slot_table table;
+        table.shard_count = node->replicas.shard_count;
+        if (take_newer_table(node_shard(node, id), &table))
+            grow_to_table(node, &table);
     }
+    if (placement_slot_table(node->placement)->shard_count > node->replicas.shard_count)
+        grow_to_table(node, placement_slot_table(node->placement));
 }
 
 bool node_restore_slot_table(struct node *node, struct buf *error)

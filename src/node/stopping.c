@@ -5,6 +5,7 @@
 #include "exec/task/poison.h"
 #include "exec/turn.h"
 #include "ops/sentinel/sentinel.h"
+#include "raft/group/remote.h"
 #include "raft/group/split.h"
 
 enum {
@@ -169,7 +170,10 @@ static bool awaits_removal(const struct stopping *stopping)
 {
     if (stopping->is_hurried || !membership_awaits_own_removal(stopping->options.membership))
         return false;
-    if (stopping->now_us < stopping->signalled_us + REMOVAL_MAX_US)
+    /* A drain takes as long as its snapshots. */
+    if (stopping->now_us < stopping->signalled_us + REMOVAL_MAX_US ||
+        shard_is_placed(
+            replicas_get(stopping->options.replicas, stopping->options.replicas->shard_count - 1)))
         return true;
     log_write(stopping->options.log, LOG_LEVEL_WARNING,
               "Shutdown: this node was not removed within %d s, and stops as a voter. If the "

@@ -214,6 +214,8 @@ static void flush_shards(struct node *node)
     policy.pace = pace;
     policy.is_last = is_last;
     ACTIVE_SET_FOR_EACH(&node->replicas, id) {
+        if (cuts_delay_flush(node->cuts, id))
+            continue;
         policy.is_wanted =
             is_wanted ||
             (is_long && (id == pinning || wal_pinned_bytes(node->wal, id) > wal_max)) ||
@@ -335,6 +337,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     acknowledge_durable_batches(node);
     /* A node that has lost a leadership must know it before it executes the next command (L9). */
     leadership_update(node->exec, node->now);
+    placement_begin_turn(node->placement);
     server_empty_outbox(node->server);
     node_update_cluster(node);
     /* The requests that have just arrived may rely on the version of their sender. */
@@ -372,6 +375,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     if (stopping_phase(node->stopping) != STOPPING_NOT_YET)
         cuts_stop(node->cuts);
     cuts_update(node->cuts);
+    placement_end_turn(node->placement);
     flush_shards(node);
     admin_update(node->admin);
     server_handle_applied_entries(node->server);

@@ -16,14 +16,12 @@ from admin import ADMIN, admin, admin_json, killed_at, url
 from all_types import Writing, same_data
 from cluster import BROKEN, Cluster
 from following import FakeMaster, full_sync
+from growth import (SECONDS, check, check_counts, check_invalidations, fill, read_changes, working)
 from quoin import Server, die_with_parent, parse_info, same, wait_for
 from references import newest
 from replica import catch_up, follow, wait_for_link
 from resp import NULL_ARRAY, Error
 from sqs import SqsCluster
-
-SECONDS = 60
-KEYS = 600
 
 
 def shard_count(client):
@@ -35,37 +33,6 @@ def split(client, shard, *slot):
     count = shard_count(client)
     wait_for(lambda: client("RAFT", "SPLIT", shard, *slot) == b"OK", SECONDS, "the order")
     wait_for(lambda: shard_count(client) > count, SECONDS, "the child")
-
-
-def fill(client):
-    """A third of the strings expire, and the hashes have rows for their fields."""
-    client.pipeline(*[("SET", f"string:{at}", "x" * (at * 7 % 2000), *["EX", 9000] * (at % 3 == 0))
-                      for at in range(KEYS)])
-    for at in range(8):
-        client.pipeline(*[("HSET", f"hash:{at}", field, at) for field in range(300)])
-    same(client("ONCE", "token", "INCR", "counted"), 1)
-
-
-def scan(client):
-    keys, cursor = [], None
-    while cursor != b"0":
-        cursor, found = client("SCAN", cursor or 0, "COUNT", 100)
-        keys += found
-    return keys
-
-
-def check(client):
-    names = sorted([b"string:%d" % at for at in range(KEYS)] +
-                   [b"hash:%d" % at for at in range(8)] + [b"counted"])
-    same(sorted(client("KEYS", "*")), names)
-    same(sorted(scan(client)), names)
-    same(client("DBSIZE"), len(names))
-    wait_for(lambda: b"keys=%d,expires=%d," % (len(names), KEYS // 3) in client("INFO", "keyspace"))
-    same(client("MGET", *[f"string:{at}" for at in range(KEYS)]),
-         [b"x" * (at * 7 % 2000) for at in range(KEYS)])
-    for at in range(8):
-        same(client("HVALS", f"hash:{at}"), [b"%d" % at] * 300)
-    same((client("ONCE", "token", "INCR", "counted"), client("GET", "counted")), (1, b"1"))
 
 
 @pytest.mark.first
@@ -125,16 +92,6 @@ def test_a_recovery_clones_the_rows_for_a_child_that_has_none_even_if_it_is_kill
         same(shard_count(client), 2)
 
 
-def read_changes(client, position, last_key):
-    found = []
-    while not found or found[-1][2][1] != last_key:
-        reply = client("CHANGES", position, "BLOCK", 0)
-        assert not isinstance(reply, Error), reply
-        position, changes = reply
-        found += changes
-    return found
-
-
 def test_all_nodes_have_the_same_changes_across_splits_also_after_a_crash():
     with Cluster(3) as cluster, concurrent.futures.ThreadPoolExecutor(1) as pool:
         client = cluster.client(1)
@@ -172,77 +129,6 @@ def test_a_split_that_cannot_be_done_is_refused():
         assert isinstance(client("RAFT", "SPLIT", 2), Error)
 
 
-class Workload:
-    """Each client has counters, accounts and a list of its own, so it knows each reply."""
-
-    def __init__(self, client, name):
-        self.client, self.name = client, name
-        self.counts = dict.fromkeys((f"{name}:count:{at}" for at in range(40)), 0)
-        self.accounts = [f"{name}:account:{at}" for at in range(6)]
-        self.rounds = 0
-        same(client("MSET", *[word for one in self.accounts for word in (one, 100)]), b"OK")
-
-    def count_in_a_pipeline(self):
-        keys, expected = random.choices(list(self.counts), k=30), []
-        for key in keys:
-            self.counts[key] += 1
-            expected += [self.counts[key], b"%d" % self.counts[key]]
-        same(self.client.pipeline(*((verb, key) for key in keys for verb in ("INCR", "GET"))),
-             expected)
-
-    def move_money(self):
-        source, target = random.sample(self.accounts, 2)
-        replies = self.client.pipeline(("MULTI",), ("DECR", source), ("INCR", target), ("EXEC",))
-        assert [type(reply) for reply in replies[-1]] == [int, int], replies
-        balances = self.client("MGET", *self.accounts)
-        assert sum(map(int, balances)) == 100 * len(self.accounts), balances
-
-    def change_expiries(self):
-        key = f"{self.name}:brief:{random.randrange(50)}"
-        request = random.choice([("SET", key, "v"), ("SET", key, "vv", "EX", 9000), ("DEL", key),
-                                 ("EVAL", "return redis.call('PERSIST', KEYS[1])", 1, key)])
-        reply = self.client(*request)
-        assert not isinstance(reply, Error), reply
-
-    def list_keys(self):
-        found = self.client("KEYS", f"{self.name}:account:*")
-        assert sorted(found) == [account.encode() for account in self.accounts], found
-
-    def run(self, is_over):
-        while not is_over.is_set():
-            for step in (self.count_in_a_pipeline, self.move_money, self.change_expiries,
-                         self.list_keys):
-                step()
-            self.rounds += 1
-
-
-@contextlib.contextmanager
-def working(clients):
-    is_over = threading.Event()
-    loads = [Workload(client, f"client{at}") for at, client in enumerate(clients)]
-
-    def wait_for_progress():
-        before = [load.rounds for load in loads]
-        wait_for(lambda: any(run.done() for run in runs) or
-                 all(load.rounds > old + 1 for load, old in zip(loads, before)), SECONDS)
-    with concurrent.futures.ThreadPoolExecutor(len(loads)) as pool:
-        runs = [pool.submit(load.run, is_over) for load in loads]
-        try:
-            yield wait_for_progress
-        finally:
-            is_over.set()
-    for run in runs:
-        run.result()
-
-
-def check_counts(client):
-    """The N rows of all shards agree with the keys."""
-    keys = client("KEYS", "*")
-    expiring = sum(ttl > 0 for ttl in client.pipeline(*[("TTL", key) for key in keys]))
-    same(client("DBSIZE"), len(keys))
-    wait_for(lambda: f"keys={len(keys)},expires={expiring}," in client("INFO", "keyspace").decode())
-
-
 @pytest.mark.parametrize("nodes, order", [(1, "all"), (3, "all"), (3, "shard")])
 def test_clients_of_all_nodes_notice_nothing_while_one_shard_becomes_six(nodes, order):
     with Cluster(nodes, pipeline_order=order) as cluster:
@@ -263,21 +149,6 @@ def test_clients_of_all_nodes_notice_nothing_while_one_shard_becomes_six(nodes, 
         # The replicas of the children are clones.
         for log in (cluster[number].log() for number in numbers):
             assert "receiving a snapshot" not in log and "rows are damaged or lost" not in log, log
-
-
-def check_invalidations(cache, writer, keys):
-    """The cache has read the keys, perhaps before a split. It may be told to drop them all."""
-    for key in keys:
-        same(writer("INCR", key) > 0, True)
-    stale = set(keys)
-    while stale:
-        kind, names = cache.read()
-        same(kind, b"invalidate")
-        stale = stale - set(names) if names else set()
-    cache.send("MGET", *keys)
-    while (reply := cache.read())[0] == b"invalidate":
-        continue
-    same(reply, writer("MGET", *keys))
 
 
 def test_one_shard_becomes_sixteen_with_queues_a_backup_a_replica_and_a_client_cache():

@@ -5,7 +5,8 @@
 
 The test sees only node 1: its port, process, log and directory. The two other nodes have the same
 directives, and start, stop and are killed with it. With more than two shards node 1 must lead some,
-because the nodes balance their leaderships.
+because the nodes balance their leaderships. In the mode `remote`, node 4 leads in its place, and
+node 1 has only shard 0.
 """
 
 import os
@@ -13,10 +14,10 @@ import shutil
 import time
 
 from leaders import field_of_shards, in_turn, keep_leaders
-from resp import Client, ConnectionClosed
+from options import OPTIONS
+from resp import Client, ConnectionClosed, Error
 
 FRONT = 1
-LEADERS = (2, 3, FRONT)
 LEADER_SECONDS = 30
 # What names a resource of one process; the other nodes start without it.
 OF_ONE_PROCESS = ("port", "unixsocket", "tls-port", "http-port", "sqs-port", "sqs-tls",
@@ -31,7 +32,7 @@ class BuildsCluster(BaseException):
 
 
 class Companions:
-    """The nodes 2 and 3 of a Server. `make_server` takes the arguments of Server."""
+    """The other nodes of a Server. `make_server` takes the arguments of Server."""
 
     def __init__(self, front, make_server, free_port):
         self.front = front
@@ -39,6 +40,8 @@ class Companions:
         self.free_port = free_port
         self.ports = {}  # node -> (for clients, for nodes)
         self.servers = {}
+        self.leaders = (2, 3, 4) if OPTIONS.holds_no_shards else (2, 3, FRONT)
+        self.others = [node for node in self.leaders if node != FRONT]
 
     def launch(self, front_port):
         """Starts the nodes without waiting. Returns the words that make the Server node 1."""
@@ -48,7 +51,7 @@ class Companions:
             self.choose_ports(front_port)
         directives = {key: value for key, value in self.front.directives.items()
                       if key not in OF_ONE_PROCESS}
-        for node in LEADERS[:2]:
+        for node in self.others:
             directory = os.path.join(self.front.directory, f"node-{node}")
             os.makedirs(directory, exist_ok=True)
             self.servers[node] = self.make_server(
@@ -57,7 +60,7 @@ class Companions:
             if self.front.file:
                 self.servers[node].file = copy_without_own_resources(self.front.file, directory)
             self.servers[node].start(wait=False)
-        return self.words(FRONT)
+        return self.words(FRONT) + ["--holds-shards", "no"] * (FRONT not in self.leaders)
 
     def delete_data(self):
         """A start is repeated with other ports if one was taken. The logs have the old ports."""
@@ -67,9 +70,10 @@ class Companions:
 
     def choose_ports(self, front_port):
         ports = [front_port]
-        while len(ports) < 6:
+        nodes = [FRONT, *self.others]
+        while len(ports) < 2 * len(nodes):
             ports += {self.free_port()} - set(ports)
-        self.ports = {node: (ports[node - 1], ports[node + 2]) for node in LEADERS}
+        self.ports = {node: (ports[node - 1], ports[node - 1 + len(nodes)]) for node in nodes}
 
     def words(self, node):
         members = ",".join(f"{number}=127.0.0.1:{port}@{peer_port}"
@@ -79,17 +83,39 @@ class Companions:
                 "--cluster-port", str(self.ports[node][1]), "--election-timeout", "300"]
 
     def place_leaders(self):
-        """Returns when each shard has its leader of LEADERS for good, and node 1 knows the users.
+        """Returns when each shard has its leader for good, and node 1 knows the users.
         If a test has locked INFO away from the default user, the elected leaders stay."""
         try:
-            keep_leaders(self.call, sorted(LEADERS), lambda leaders: in_turn(LEADERS, leaders))
+            if FRONT not in self.leaders:
+                self.place_shards()
+            keep_leaders(self.call, sorted(self.ports), self.choose_leaders)
         except AssertionError as failure:
             raise AssertionError(f"{failure}\n{self.last_words()}") from None
 
+    def choose_leaders(self, leaders):
+        """The keys of shard 0 keep their leader when RAFT GROW gives them to a child."""
+        count = int(self.front.directives.get("shards", 1))
+        return in_turn(self.leaders, leaders[:count]) + [self.leaders[0]] * len(leaders[count:])
+
+    def place_shards(self):
+        deadline = time.monotonic() + LEADER_SECONDS
+        for node in self.ports:
+            self.call(node, "CONFIG", "SET", "balance-leaders", "no")
+        while not isinstance(info := self.call(FRONT, "INFO", "raft"), Error):
+            if b"placement_state:settled" in info and b"placement_own_shards:1\r" in info:
+                return
+            if b"placement_replicas:0" in info and \
+                    isinstance(reply := self.call(FRONT, "RAFT", "GROW"), Error) and \
+                    reply.startswith((b"ERR", b"NOPERM")):
+                return
+            assert time.monotonic() < deadline, f"the shards are not placed: {info}"
+            time.sleep(0.01)
+
     def wait_until_applied(self, client):
         """Returns when node 1, which `client` is connected to, has applied all present entries."""
-        infos = [client("INFO", "raft"), *(self.call(node, "INFO", "raft") for node in LEADERS[:2])]
+        infos = [client("INFO", "raft"), *(self.call(node, "INFO", "raft") for node in self.others)]
         goals = list(map(max, *(field_of_shards(info, "last") for info in infos)))
+        goals = goals if FRONT in self.leaders else goals[:1]
         deadline = time.monotonic() + LEADER_SECONDS
         while any(applied < goal for applied, goal in
                   zip(field_of_shards(client("INFO", "raft"), "applied"), goals)):

@@ -18,6 +18,8 @@ MODES = {
     "direct": {},
     "follower": {"via_follower": True},               # node 1 of three, and another node leads
     "shards": {"via_follower": True, "shards": 16},   # each of the three nodes leads some shards
+    # The same after RAFT GROW, with a fourth node. Node 1 has only shard 0.
+    "remote": {"via_follower": True, "shards": 16, "holds_no_shards": True},
     "memory_only": {"memory_only": True},
     "paged": {"paged": True},                         # collections are in pages of four elements
 }
@@ -38,6 +40,7 @@ class Options:
     def set_mode(self, name):
         self.mode = name
         self.via_follower, self.shards, self.memory_only, self.paged = False, None, False, False
+        self.holds_no_shards = False
         vars(self).update(MODES[name])
 
     @property

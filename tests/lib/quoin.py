@@ -27,7 +27,7 @@ import tempfile
 import time
 import warnings
 
-from follower import LEADERS, BuildsCluster, Companions
+from follower import BuildsCluster, Companions
 from leaders import balanced, keep_leaders
 from options import OPTIONS, ROOT, built
 from resp import TIMEOUT, Client, ConnectionClosed, Error, Simple, typed
@@ -121,13 +121,14 @@ class Server:
     @property
     def leader(self):
         """The Server that executes the requests for shard 0, and so expires and evicts its keys."""
-        return self.companions.servers[LEADERS[0]] if self.companions else self
+        return self.companions.servers[2] if self.companions else self
 
     def leader_of(self, key):
         """The Server that executes the requests for this key."""
         if not self.companions:
             return self
-        node = LEADERS[shard_of(key, int(self.directives.get("shards", 1))) % len(LEADERS)]
+        leaders = self.companions.leaders
+        node = leaders[shard_of(key, int(self.directives.get("shards", 1))) % len(leaders)]
         return self.companions.servers.get(node, self)
 
     @property
@@ -136,7 +137,7 @@ class Server:
         if not self.companions:
             return [self]
         return [self.companions.servers.get(node, self)
-                for node in LEADERS[:int(self.directives.get("shards", 1))]]
+                for node in self.companions.leaders[:int(self.directives.get("shards", 1))]]
 
     def total(self, field, section="everything"):
         """A number of INFO that counts the work of a leader, summed over the leaders."""

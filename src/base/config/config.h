@@ -186,6 +186,10 @@ struct config {
     int cluster_version_max; /* base/util/version.h; 0: no limit */
     int64_t election_timeout_ms;
     bool balance_leaders;
+    char *zone;
+    bool holds_shards;
+    int64_t node_dead_after_s;
+    uint64_t shard_size_max;
     /* The longest time for which keepalives report a busy event loop as alive. */
     int64_t busy_max_ms;
     /* The longest time for which a forwarded request waits for a leader. */

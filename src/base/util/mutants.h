@@ -323,6 +323,10 @@
     X(splits_end_before_commit)                                                                    \
     /* A parent flushes later entries while its clone is not published yet. */                     \
     X(splits_flush_before_clone)                                                                   \
+    /* A learner becomes a voter although it has no rows. */                                       \
+    X(moves_promote_without_rows)                                                                  \
+    /* An order is executed although the members have changed since the planner saw them. */       \
+    X(moves_follow_old_orders)                                                                     \
     /* A clone is published before the log of the child has its term. */                           \
     X(splits_store_rows_before_term)                                                               \
     /* The members of a parent change while the child may still need their rows. */                \

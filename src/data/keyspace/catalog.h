@@ -39,8 +39,9 @@ enum catalog_kind {
     CATALOG_ACCESS_KEY = 'k', /* server/access/access_keys.h */
     CATALOG_ACL_LOAD = 'l',   /* the last ACL LOAD (server/session/users.h); the name is empty */
     CATALOG_SPLIT = 'S',      /* the last order of a split (exec/catalog/changes.h); no name */
+    CATALOG_PLACEMENT = 'G',  /* RAFT GROW, and the nodes that are drained (ops/placement/) */
 };
-enum { CATALOG_KIND_COUNT = 14 };
+enum { CATALOG_KIND_COUNT = 15 };
 
 enum { CATALOG_NAME_MAX = 64 * 1024 };
 

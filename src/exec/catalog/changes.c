@@ -307,6 +307,21 @@ static const char *write_split(struct catalog_edit *edit, struct bytes argument)
     return NULL;
 }
 
+/* ---- the placement ---- */
+
+static const char *write_placement(struct catalog_edit *edit, struct bytes argument)
+{
+    struct fields fields = fields_of(argument);
+    struct bytes name, data, old;
+    if (!read_setting(&fields, &name, &data) || fields.rest.size > 0)
+        return MALFORMED;
+    if (data.size > 0)
+        catalog_edit_put(edit, CATALOG_PLACEMENT, name, data);
+    else if (catalog_find(edit->catalog, CATALOG_PLACEMENT, name, &old))
+        catalog_edit_delete(edit, CATALOG_PLACEMENT, name);
+    return NULL;
+}
+
 /* ---- all changes ---- */
 
 const char *catalog_change_execute(struct catalog_edit *edit, struct stored_scripts *scripts,
@@ -326,6 +341,8 @@ const char *catalog_change_execute(struct catalog_edit *edit, struct stored_scri
         return write_backup(edit, argument);
     case CATALOG_CHANGE_SPLIT:
         return write_split(edit, argument);
+    case CATALOG_CHANGE_PLACEMENT:
+        return write_placement(edit, argument);
     case CATALOG_CHANGE_USERS:
         return write_users(edit, argument);
     case CATALOG_CHANGE_SETTINGS:

@@ -5,7 +5,8 @@
 #include "base/codec/upstream.h"
 #include "exec/catalog/stored_scripts.h"
 
-/* Appends a directive and its value to the argument of CATALOG_CHANGE_SETTINGS. */
+/* Appends a directive and its value to the argument of CATALOG_CHANGE_SETTINGS. The argument of
+ * CATALOG_CHANGE_PLACEMENT is one such pair, whose empty value deletes the catalog entry. */
 void catalog_change_append_setting(struct buf *argument, struct bytes name, struct bytes value);
 
 /* These functions append to the argument of CATALOG_CHANGE_USERS: first the data of

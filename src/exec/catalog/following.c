@@ -39,11 +39,20 @@ bool following_is_end_of_import(const struct exec *exec, const struct request *r
             (upstream_batch_parse(request->argv[2], &batch) && batch.items.size == 0));
 }
 
+static enum upstream_mode find_mode(const struct exec_shard *es)
+{
+    struct upstream_position position;
+    if (!shard_is_remote(es->shard))
+        return catalog_upstream_mode(es->catalog);
+    following_get_position(es->exec, es->id, &position);
+    return position.mode;
+}
+
 static const char *find_loading_error(const struct exec *exec, bool ignores_locked_shards)
 {
     const char *error = NULL;
     for (uint32_t id = 0; id < exec->shard_count; id++) {
-        enum upstream_mode mode = catalog_upstream_mode(exec->shards[id].catalog);
+        enum upstream_mode mode = find_mode(&exec->shards[id]);
         if (mode == UPSTREAM_LOADING)
             return EXEC_LOADING;
         if (mode == UPSTREAM_ABANDONED &&
@@ -67,7 +76,7 @@ const char *following_early_loading_error(const struct exec *exec)
 bool following_in_active_shard(const struct exec *exec)
 {
     ACTIVE_SET_FOR_EACH(exec->replicas, id) {
-        if (catalog_upstream_mode(exec->shards[id].catalog) != UPSTREAM_OFF)
+        if (find_mode(&exec->shards[id]) != UPSTREAM_OFF)
             return true;
     }
     return false;
@@ -85,9 +94,12 @@ struct upstream_position following_newest_position(const struct exec_shard *es)
 void following_get_position(const struct exec *exec, uint32_t shard,
                             struct upstream_position *position)
 {
+    const struct exec_shard *es = &exec->shards[shard];
     struct bytes data = {0};
-    (void)catalog_find_applied(exec->shards[shard].catalog, CATALOG_UPSTREAM_POSITION, NO_NAME,
-                               &data);
+    if (shard_is_remote(es->shard))
+        data = buf_bytes(&es->remote.position);
+    else
+        (void)catalog_find_applied(es->catalog, CATALOG_UPSTREAM_POSITION, NO_NAME, &data);
     (void)upstream_position_parse(data, position);
 }
 

@@ -30,6 +30,7 @@ const char *catalog_change_name(enum catalog_change change)
         [CATALOG_CHANGE_READER] = "reader",
         [CATALOG_CHANGE_UPSTREAM] = "upstream",
         [CATALOG_CHANGE_SPLIT] = "split",
+        [CATALOG_CHANGE_PLACEMENT] = "placement",
         [CATALOG_CHANGE_USERS] = "users",
         [CATALOG_CHANGE_SETTINGS] = "settings",
         [CATALOG_CHANGE_PAUSE] = "pause",

@@ -286,7 +286,8 @@ static bool is_newer_than(struct exec *exec, uint32_t shard, uint64_t time_us)
     if (shard >= exec->shard_count) /* This node has not applied the split yet. */
         return false;
     if (freshness_time_us(exec, shard) > time_us)
-        return shard_is_verified(exec->shards[shard].shard);
+        return shard_is_verified(exec->shards[shard].shard) ||
+               shard_is_remote(exec->shards[shard].shard);
     (void)freshness_request_time(exec, shard, time_us + 1);
     return NODE_MUTANT(txn_lag_counts_as_loss);
 }

@@ -32,6 +32,9 @@ static uint64_t later_of(uint64_t a_us, uint64_t b_us)
 
 static bool is_applied(const struct exec_shard *es, struct commit_report report)
 {
+    if (shard_is_remote(es->shard))
+        return report.commit <= shard_announced_position(es->shard).applied_index &&
+               report.commit <= events_reported_index(es->exec, es->id);
     return report.commit <= shard_applied_index(es->shard) ||
            NODE_MUTANT(replicas_ignore_reported_commit);
 }
@@ -185,7 +188,10 @@ uint64_t freshness_begin_round(struct exec *exec, uint32_t shard, uint64_t leade
     uint64_t now_us = exec->now.boot_us;
     bool is_new_leader =
         leader != freshness->leader || es->leadership.lost_at_us > freshness->begun_us;
-    if (exec_leads(es) || !(is_new_leader || is_round_due(freshness, now_us)))
+    /* A remote shard serves no reads, so only CLIENT TRACKING needs rounds that nobody awaits. */
+    bool is_unwanted = shard_is_remote(es->shard) && !exec->tracks_changes &&
+                       freshness->wanted_us <= freshness->newest.round_us;
+    if (exec_leads(es) || is_unwanted || !(is_new_leader || is_round_due(freshness, now_us)))
         return 0;
     if (is_new_leader || fresh_as_of_us(es) >= freshness->pending_us)
         freshness->pending_us = now_us;

@@ -224,7 +224,9 @@ static void end_split_if_safe(struct splitter *splitter, struct exec_shard *es)
     const struct shard *child = replicas_find(es->exec->replicas, split.child);
     const struct shard *last = splitter->exec->shards[splitter->ending.shard].shard;
     if (child == NULL ||
-        (shard_commit_index(child) <= split.index && !NODE_MUTANT(splits_end_before_commit)) ||
+        (shard_commit_index(child) <= split.index &&
+         shard_announced_position(child).applied_index <= split.index &&
+         !NODE_MUTANT(splits_end_before_commit)) ||
         (shard_lead_term(last) == splitter->ending.term &&
          shard_applied_index(last) < splitter->ending.index))
         return;

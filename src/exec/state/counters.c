@@ -137,7 +137,7 @@ struct exec_database_counts counters_of_database(const struct exec *exec, int da
         counts.expiring += part.expiring;
         counts.in_memory += part.in_memory;
         counts.table_memory += part.table_memory;
-        if (!exec_is_lent(es) && part.expiring > 0)
+        if (!exec_is_lent(es) && part.expiring > 0 && part.in_memory > 0)
             add_sampled_ttls(es, cache_keyspace(es->cache, database), &sum_ms, &sampled);
     }
     if (exec->counted_keys != NULL) {

@@ -240,6 +240,8 @@ uint64_t events_reported_index(const struct exec *exec, uint32_t shard)
     const struct exec_shard *es = &exec->shards[shard];
     const struct entry *large = es->large.entry; /* A follower reports its keys in later turns. */
     uint64_t applied = shard_applied_index(es->shard);
+    if (es->remote.reported_index > applied && shard_is_remote(es->shard))
+        return es->remote.reported_index;
     return large != NULL && large->index == applied ? applied - 1 : applied;
 }
 
@@ -292,6 +294,14 @@ void events_report_changes(const struct exec_shard *es, uint64_t index, struct b
         while (rows_next(&prepared.rows, &row) == ROWS_OK)
             report_row(es, index, row.key);
     }
+}
+
+void events_report_entry(const struct exec_shard *es, uint64_t index, struct bytes rows,
+                         bool is_flush_reported)
+{
+    if (!is_flush_reported && events_rows_change_databases(rows))
+        events_report_any_change(es->exec, es->id, index);
+    events_report_changes(es, index, rows);
 }
 
 void events_free_queue(struct exec_shard *es)

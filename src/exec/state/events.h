@@ -92,6 +92,9 @@ bool events_rows_change_databases(struct bytes rows);
 
 /* Adds each key that the rows of an applied entry name to the outbox. */
 void events_report_changes(const struct exec_shard *es, uint64_t index, struct bytes rows);
+/* The same for a whole entry. Also reports its flush or SWAPDB, unless this has happened. */
+void events_report_entry(const struct exec_shard *es, uint64_t index, struct bytes rows,
+                         bool is_flush_reported);
 
 /* Adds OUTBOX_ALL_CHANGED for this entry. */
 void events_report_any_change(struct exec *exec, uint32_t shard, uint64_t index);

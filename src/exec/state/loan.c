@@ -120,6 +120,8 @@ struct shard_memory loan_shard_memory(const struct exec_shard *es)
 
 uint64_t loan_shard_data_size(const struct exec_shard *es)
 {
+    if (shard_is_remote(es->shard))
+        return es->remote.data_size;
     return exec_is_lent(es) ? es->loan->data_size : cache_data_size(es->cache);
 }
 
@@ -138,8 +140,21 @@ struct paged_totals loan_shard_paged_totals(const struct exec_shard *es)
     return exec_is_lent(es) ? es->loan->paged : cache_paged_totals(es->cache);
 }
 
+static struct cache_key_counts count_remote_keys(const struct remote_shard *remote)
+{
+    struct cache_key_counts counts = {0};
+    for (struct remote_database at = remote_shard_find_database(remote, 0);
+         at.number < DATABASE_MAX; at = remote_shard_find_database(remote, at.number + 1)) {
+        counts.all += at.keys;
+        counts.expiring += at.expiring;
+    }
+    return counts;
+}
+
 struct cache_key_counts loan_shard_key_counts(const struct exec_shard *es)
 {
+    if (shard_is_remote(es->shard))
+        return count_remote_keys(&es->remote);
     return exec_is_lent(es) ? es->loan->keys : cache_count_keys(es->cache);
 }
 
@@ -147,6 +162,11 @@ struct cache_key_counts loan_shard_key_counts(const struct exec_shard *es)
 static struct lent_database find_database_from(const struct exec_shard *es, int number)
 {
     ASSERT(number >= 0 && number <= DATABASE_MAX);
+    if (shard_is_remote(es->shard)) {
+        struct remote_database found = remote_shard_find_database(&es->remote, number);
+        return (struct lent_database){found.number,
+                                      {.keys = found.keys, .expiring = found.expiring}};
+    }
     if (!exec_is_lent(es)) {
         const struct keyspace *keyspace = cache_keyspace_from(es->cache, number);
         return (struct lent_database){keyspace->database, count_keyspace(keyspace)};

@@ -7,7 +7,8 @@
  * returns the shard (loan_take_back).
  *
  * Sizes and counts are needed at any time, for INFO and for the limits of all shards together. The
- * functions at the end of this header return them whether the shard is lent or not. */
+ * functions at the end of this header return them whether the shard is lent or not. For a remote
+ * shard, the sizes of the data and the numbers of keys are those of its leader. */
 #pragma once
 
 #include "data/keyspace/paged_values.h"

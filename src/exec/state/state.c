@@ -69,6 +69,7 @@ static void free_shard(struct exec_shard *es)
     cache_free(es->cache);
     locking_free(es);
     events_free_queue(es);
+    remote_shard_fini(&es->remote);
     effects_drop(es);
     unfinished_free(es);
 }

@@ -20,11 +20,13 @@
 #include "exec/state/locking.h"
 #include "exec/state/logged_messages.h"
 #include "exec/state/outbox.h"
+#include "exec/state/remote_shard.h"
 #include "exec/state/schedule.h"
 #include "exec/state/sessions.h"
 #include "exec/state/settings.h"
 #include "exec/state/unfinished.h"
 #include "raft/group/active_set.h"
+#include "raft/group/remote.h"
 #include "router/slots/slot_map.h"
 
 enum { EXEC_SHARDS_MAX = SHARD_SET_MAX }; /* maximum of the directive `shards` */
@@ -61,6 +63,7 @@ struct exec_shard {
     struct large_entry large;
     struct shard_change_stream change_stream;
     struct shard_unfinished unfinished;
+    struct remote_shard remote;
 };
 
 /* Writes are refused, for instance on a full disk (exec_refuse_writes). */

@@ -321,9 +321,9 @@ enum store_err generation_publish(const struct generation_dir *dir, const char *
     return err == DISK_FULL ? STORE_FULL : STORE_IO;
 }
 
-void generation_remove_others(const struct generation_dir *dir, const char *name)
+/* With the name "", no generation is kept. */
+static void remove_all_except(const struct generation_dir *dir, const char *name)
 {
-    ASSERT(is_generation_name(bytes_of_string(name)));
     struct buf found = {0};
     struct buf ignored = {0};
     if (list_generations(dir, &found, &ignored) == STORE_OK) {
@@ -341,4 +341,18 @@ void generation_remove_others(const struct generation_dir *dir, const char *name
     buf_free(&path);
     buf_free(&ignored);
     buf_free(&found);
+}
+
+void generation_remove_others(const struct generation_dir *dir, const char *name)
+{
+    ASSERT(is_generation_name(bytes_of_string(name)));
+    remove_all_except(dir, name);
+}
+
+void generation_remove_all(const struct generation_dir *dir)
+{
+    struct buf ignored = {0};
+    if (generation_unpublish(dir, &ignored) == STORE_OK)
+        remove_all_except(dir, "");
+    buf_free(&ignored);
 }

@@ -62,5 +62,9 @@ void generation_remove(const struct generation_dir *dir, const char *name);
  * If deleting fails, the next start tries again. */
 void generation_remove_others(const struct generation_dir *dir, const char *name);
 
+/* Removes CURRENT, and then deletes every generation. If a step fails, the next start finds lost
+ * rows, or rows that are older than the log. */
+void generation_remove_all(const struct generation_dir *dir);
+
 /* Appends DIR/name and a 0 byte. */
 void generation_append_path(const struct generation_dir *dir, const char *name, struct buf *out);

@@ -49,6 +49,8 @@ struct store_import_target {
     struct split_state split;  /* the same */
     bool may_be_current;       /* publishing has begun, so CURRENT may name the new generation */
 
+    bool has_no_rows; /* see store_import_nothing; there is no new generation */
+
     struct clone_origin origin;
     struct store *parent; /* during the job of STEP_CLONE; only the event loop uses it */
     struct kv *parent_kv;
@@ -297,9 +299,13 @@ static void delete_new_generation(struct store_import *import)
 
 static void delete_old_generation(struct store_import *import)
 {
-    ASSERT(import->target->kv == NULL && import->target->name[0] != 0);
     struct store_import_target *target = import->target;
+    ASSERT(target->kv == NULL && (target->name[0] != 0) != target->has_no_rows);
     close_generations(target);
+    if (target->has_no_rows) {
+        generation_remove_all(&target->dir);
+        return;
+    }
     DURABLE_STEP_VOID(old_generation_deleted, generation_remove_others(&target->dir, target->name));
 }
 
@@ -418,6 +424,32 @@ static bool may_replace_rows(const struct store *store, uint64_t index)
     return index > store->applied.index || store->phase == STORE_PHASE_FAILED;
 }
 
+static void copy_position(struct meta *own, const struct store_meta *meta)
+{
+    own->index = meta->applied_index;
+    own->term = meta->applied_term;
+    own->stamp_us = meta->stamp_us;
+    buf_clear(&own->members);
+    buf_append(&own->members, meta->members);
+    buf_clear(&own->lineage);
+    buf_append(&own->lineage, meta->lineage);
+}
+
+void store_import_nothing(struct store *store, struct store_import *import,
+                          const struct store_meta *meta)
+{
+    ASSERT(meta->applied_index >= store->applied.index);
+    new_import_target(store, import)->has_no_rows = true;
+    copy_position(&import->target->meta, meta);
+    import->state = STORE_IMPORT_PUBLISHED;
+    store->hold = STORE_HOLD_ALL;
+}
+
+bool store_has_files(const struct store *store)
+{
+    return store->phase != STORE_PHASE_FAILED || store->err != STORE_ABSENT;
+}
+
 /* The job of this step replaces CURRENT, so the store stops its flushes before the job begins. */
 bool store_import_finish(struct store *store, struct store_import *import,
                          const struct store_meta *meta)
@@ -429,14 +461,7 @@ bool store_import_finish(struct store *store, struct store_import *import,
     /* After a release, the parent may have flushed later entries, which the clone lacks. */
     if (is_clone(import->target) && meta->applied_index != import->target->origin.index)
         return false;
-    struct meta *own = &import->target->meta;
-    own->index = meta->applied_index;
-    own->term = meta->applied_term;
-    own->stamp_us = meta->stamp_us;
-    buf_clear(&own->members);
-    buf_append(&own->members, meta->members);
-    buf_clear(&own->lineage);
-    buf_append(&own->lineage, meta->lineage);
+    copy_position(&import->target->meta, meta);
     store->hold = STORE_HOLD_FLUSHES;
     prepare_job(import, STEP_FINISH);
     return true;
@@ -536,11 +561,13 @@ bool store_import_is_adoptable(const struct store *store, const struct store_imp
 
 static void switch_generation(struct store *store, struct store_import_target *target)
 {
-    ASSERT(store->users == 0 && target->kv != NULL && target->old_kv == NULL);
+    ASSERT(store->users == 0 && (target->kv == NULL) == target->has_no_rows &&
+           target->old_kv == NULL);
     memcpy(store->generation, target->name, sizeof(store->generation));
     buf_clear(&store->path);
     buf_append(&store->path, buf_bytes(&target->path));
-    target->kv->ops->batch_free(target->batch);
+    if (target->batch != NULL)
+        target->kv->ops->batch_free(target->batch);
     target->batch = NULL;
     target->old_kv = store->kv;
     store->kv = target->kv;
@@ -559,14 +586,15 @@ bool store_import_adopt(struct store *store, struct store_import *import)
     if (!store_import_is_adoptable(store, import))
         return false;
     struct store_import_target *target = import->target;
-    ASSERT(may_replace_rows(store, target->meta.index));
+    ASSERT(target->has_no_rows || may_replace_rows(store, target->meta.index));
     store_abort_exports(store, STORE_IO, BYTES_LITERAL("an install replaced the rows"));
     ASSERT(list_is_empty(&store->exports));
     DURABLE_STEP_VOID(install_adopted, switch_generation(store, target));
     store_reset_after_import(store, &target->meta);
     store->hold = STORE_HOLD_NONE;
     store->has_closed_tables |= is_clone(target) && store->kv->ops->open_tables != NULL;
-    store->counters.imports++;
+    store->counters.imports += !target->has_no_rows;
+    store->counters.deletions += target->has_no_rows;
     import->state = STORE_IMPORT_ADOPTED;
     return true;
 }

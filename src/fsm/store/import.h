@@ -81,6 +81,14 @@ typedef bool (*store_keeps_fn)(struct bytes key);
 void store_import_clone(struct store *child, struct store_import *import, struct store *parent,
                         store_keeps_fn keeps);
 
+/* Replaces all steps up to the adoption, for a replica that is deleted. The adoption leaves a store
+ * without rows at the position `meta`, which is copied, and store_import_delete_old deletes all
+ * generations. REQUIRES: as for store_import_begin; the store has applied no later entry. */
+void store_import_nothing(struct store *store, struct store_import *import,
+                          const struct store_meta *meta);
+/* Returns false if the directory of the store is known to have no generation. */
+bool store_has_files(const struct store *store);
+
 /* Writes the next chunk of complete rows (base/codec/rows.h). `rows` must remain valid until
  * store_import_end_job. If a row is invalid, the import fails with STORE_DAMAGED. REQUIRES: the
  * state is OPEN, and the import is neither busy nor a clone. */

@@ -496,8 +496,8 @@ size_t store_buffer_memory(const struct store *store)
  * errors. The new rows may use the same keys for other data. */
 void store_reset_after_import(struct store *store, const struct meta *meta)
 {
-    ASSERT(meta->index > store->applied.index || store->phase == STORE_PHASE_FAILED);
-    ASSERT(store->users == 0 && !store->flush_under_way && store->kv != NULL);
+    ASSERT(meta->index >= store->applied.index || store->phase == STORE_PHASE_FAILED);
+    ASSERT(store->users == 0 && !store->flush_under_way);
     ASSERT(store->work.kind == WORK_NONE && list_is_empty(&store->exports));
     struct store_frozen *frozen = &store->frozen;
     store_drop_preparation(store);
@@ -525,7 +525,16 @@ void store_reset_after_import(struct store *store, const struct meta *meta)
     store->failures = 0;
     store->flush_failures = 0;
     store->flush_at_ms = 0;
-    store_reset_memtable_size(store);
+    if (store->kv != NULL) {
+        store_reset_memtable_size(store);
+        return;
+    }
+    struct buf why = {0};
+    buf_append_string(&why, "the replica was deleted");
+    mark_rows_lost(store, STORE_ABSENT, &why);
+    buf_free(&why);
+    meta_copy(&store->flushed, meta);
+    store->sweep_pending = store->has_closed_tables = false;
 }
 
 bool store_is_open(const struct store *store)

@@ -119,7 +119,7 @@ struct durable_state durability_check(const struct cluster_state *cluster,
     ASSERT(point->log_batch <= wal_collecting_batch(cluster->wal));
     uint32_t others = UINT32_MAX;
     for (uint32_t id = 0; id < point->shard_count; id++) {
-        if (shard_awaits_first_rows(cluster_shard(cluster, id))) /* Its voters are unknown. */
+        if (id > 0 && count_voters(cluster_shard(cluster, id)) == 0) /* They are unknown. */
             continue;
         uint32_t here = count_other_copies(cluster_shard(cluster, id), point->indexes[id]);
         others = here < others ? here : others;

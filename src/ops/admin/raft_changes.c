@@ -12,6 +12,7 @@
 #include "exec/catalog/owner.h"
 #include "exec/exec.h"
 #include "ops/admin/internal.h"
+#include "ops/placement/placement.h"
 #include "raft/membership/cluster_list.h"
 #include "server/access/stale_users.h"
 #include "server/request/catalog_wait.h"
@@ -102,6 +103,27 @@ static void reply_ok_or_error(struct call *c, bool is_done, struct buf *error)
     buf_free(error);
 }
 
+static void set_drained(const struct cluster_state *cluster, struct call *c, uint64_t id,
+                        bool is_drained)
+{
+    struct buf error = {0};
+    if (!catalog_wait_may_change_cluster(c, is_drained ? "RAFT REMOVE" : "RAFT ADD"))
+        return;
+    if (is_drained && !placement_may_drain(cluster->placement, id, &error)) {
+        reply_ok_or_error(c, false, &error);
+        return;
+    }
+    struct catalog_author author = catalog_wait_get_author(c, "raft");
+    catalog_wait_for_write(c, placement_submit_drain(cluster->placement, id, is_drained, &author),
+                           (struct write_wait_options){.skips_late_nodes = true});
+}
+
+static bool is_placed_member(const struct cluster_state *cluster, uint64_t id)
+{
+    return placement_is_on(cluster->placement) &&
+           members_find(cluster_members(cluster), id) != NULL;
+}
+
 /* RAFT ADD node host:port[@peer-port]. The node need not run yet: it joins as soon as there is a
  * link to it. */
 void raft_add_command(struct call *c)
@@ -114,6 +136,10 @@ void raft_add_command(struct call *c)
         return;
     if (!cluster_address_parse(c->argv[3], &member)) {
         call_error(c, "ERR address must be host:port or host:port@peer-port");
+        return;
+    }
+    if (is_placed_member(cluster, id) && placement_is_drained(cluster->placement, id)) {
+        set_drained(cluster, c, id, false);
         return;
     }
     /* The leader of shard 0 decides about members. The other shards then change theirs to match. */
@@ -130,7 +156,13 @@ void raft_remove_command(struct call *c)
     const struct cluster_state *cluster = admin_cluster_of(c);
     struct buf error = {0};
     uint64_t id;
-    if (!parse_node_argument(c, 2, &id) || !raft_runs_here(cluster, c, 0))
+    if (!parse_node_argument(c, 2, &id))
+        return;
+    if (is_placed_member(cluster, id)) {
+        set_drained(cluster, c, id, true);
+        return;
+    }
+    if (!raft_runs_here(cluster, c, 0))
         return;
     bool is_done = membership_remove_node(cluster->membership, cluster->now->boot_us, id, &error);
     reply_ok_or_error(c, is_done, &error);
@@ -313,4 +345,24 @@ void raft_split_command(struct call *c)
         bytes_of(NULL, 0), buf_bytes(&argument), &author);
     buf_free(&argument);
     catalog_wait_for_write(c, write, (struct write_wait_options){.skips_late_nodes = true});
+}
+
+/* RAFT GROW [replicas]. INFO shows the progress. */
+void raft_grow_command(struct call *c)
+{
+    const struct cluster_state *cluster = admin_cluster_of(c);
+    if (!raft_check_argument_count(c, 3) || !catalog_wait_may_change_cluster(c, "RAFT GROW"))
+        return;
+    if (c->argc == 3 && !call_is_word(c, 2, "3") && !call_is_word(c, 2, "5")) {
+        call_error(c, "ERR The number of replicas must be 3 or 5");
+        return;
+    }
+    if (cluster->config->memory_only) {
+        call_error(c, "ERR A cluster cannot place its shards with memory-only");
+        return;
+    }
+    struct catalog_author author = catalog_wait_get_author(c, "raft");
+    uint8_t replicas = c->argc == 3 && call_is_word(c, 2, "5") ? 5 : 3;
+    catalog_wait_for_write(c, placement_submit_replicas(cluster->placement, replicas, &author),
+                           (struct write_wait_options){.skips_late_nodes = true});
 }

@@ -8,6 +8,7 @@ void raft_add_command(struct call *c);
 void raft_remove_command(struct call *c);
 void raft_promote_command(struct call *c);
 void raft_transfer_command(struct call *c);
+void raft_grow_command(struct call *c);
 void raft_split_command(struct call *c);
 
 /* Transfers the leadership of all shards that this node leads to the node `to`. Replies with an

@@ -156,6 +156,18 @@ static const struct command raft_subcommands[] = {
         .syntax = "[shard:integer]",
     },
     {
+        .name = "grow",
+        .summary = "Lets the cluster split its shards, and place their replicas. Experimental.",
+        .complexity = "O(N) in the background, where N is the size of the data",
+        .since = "7.2.0",
+        .group = GROUP_CLUSTER,
+        .arity = -2,
+        .flags = CHANGE | CMD_PROTECTED,
+        .runs = RUN_LOCAL,
+        .function = raft_grow_command,
+        .syntax = "[replicas:integer]",
+    },
+    {
         .name = "split",
         .summary = "Gives the upper slots of a shard to a new one. Experimental.",
         .complexity = "O(N) in the background, where N is the number of keys of the shard",

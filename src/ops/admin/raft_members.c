@@ -5,6 +5,7 @@
 
 #include "ops/admin/internal.h"
 #include "raft/group/members.h"
+#include "raft/group/remote.h"
 
 typedef unsigned long long ull;
 
@@ -76,6 +77,8 @@ static bool is_voter_of_all_shards(const struct cluster_state *cluster, const st
     bool is_us = wanted->node == cluster->identity->node_id;
     uint64_t store_id = is_us ? cluster->identity->store_id : wanted->store_id;
     REPLICAS_FOR_EACH(cluster->replicas, shard) {
+        if (shard_is_placed(cluster_shard(cluster, shard)))
+            continue; /* Its members come and go by themselves. */
         if (shard_awaits_first_rows(cluster_shard(cluster, shard)))
             continue; /* Otherwise each split would make all nodes unready. */
         const struct members *members = shard_members(cluster_shard(cluster, shard));

@@ -6,6 +6,8 @@
 #include "base/util/mem.h"
 #include "base/util/stable_array.h"
 #include "ops/archive/internal.h"
+#include "ops/archive/remote.h"
+#include "raft/rpc/sessions.h"
 
 /* ---- opening ---- */
 
@@ -71,6 +73,7 @@ struct archive *archive_open(const struct archive_options *options)
         archive_add_shard(archive, id);
     if (!options->is_memory_only)
         list_files(archive);
+    archive->sessions = served_readers_open(archive);
     archive_open_demand(archive);
     return archive;
 }
@@ -85,6 +88,7 @@ void archive_close(struct archive *archive)
     if (archive == NULL)
         return;
     archive_free_parked_streams(archive, UINT64_MAX);
+    rpc_sessions_free(archive->sessions);
     archive_free_orphaned_readers(archive);
     archive_release_entries(&archive->writer.write.entries, 0);
     buf_free(&archive->writer.write.entries);
@@ -98,7 +102,7 @@ void archive_close(struct archive *archive)
 
 uint64_t archive_progress(const struct archive *archive)
 {
-    return archive->progress;
+    return archive->progress + rpc_sessions_progress(archive->sessions);
 }
 
 /* ---- metrics ---- */

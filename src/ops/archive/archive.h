@@ -17,6 +17,7 @@
 
 struct archive;
 struct exec;
+struct rpc;
 struct watermarks;
 
 /* The cluster has one catalog entry for each kind of reader, with the time of its last use. */
@@ -60,6 +61,7 @@ struct archive_options {
     const char *dir; /* the data directory; the files are in its subdirectory "archive" */
     uint64_t cluster_id;
     const struct replicas *replicas;
+    struct rpc *rpc; /* NULL: the node has no links */
     struct exec *exec;
     struct watermarks *watermarks;
     struct worker *writer;  /* one thread: writes, syncs and deletes files */
@@ -98,5 +100,18 @@ struct archive_space {
 /* Submits the next job that writes or deletes files, if one is due. Call it once in each turn,
  * after archive_observe. O(shards). */
 void archive_continue(struct archive *archive, struct archive_space space);
+
+/* ---- remote shards (raft/group/remote.h) ---- */
+
+/* What the applied entries of a shard show. The leader announces it. */
+struct archive_summary {
+    uint64_t on_since_us; /* the ROWS entries from this stamp on have the stream on; 0: none has */
+    uint64_t changed_us;  /* the stamp of the last entry with changes */
+};
+struct archive_summary archive_get_summary(const struct archive *archive, uint32_t shard);
+/* No effect unless the shard is remote. */
+void archive_set_summary(struct archive *archive, uint32_t shard, struct archive_summary summary);
+/* Returns whether applied entries of the shard are still going to be written to the files. */
+bool archive_lacks_entries(const struct archive *archive, uint32_t shard);
 
 void archive_add_metrics(struct archive *archive, struct metrics *metrics);

@@ -20,6 +20,8 @@
 #include "ops/archive/internal.h"
 #include "ops/cut/watermarks.h"
 #include "raft/group/active_set.h"
+#include "raft/group/remote.h"
+#include "raft/rpc/sessions.h"
 
 enum {
     RENEW_MAX_US = 60 * 1000 * 1000,
@@ -246,6 +248,8 @@ static bool may_lack_catalog_entry(struct archive *archive, const struct archive
         return false;
     if (archive->demand.had_files && !archive->demand.known.has_caught_up)
         return true;
+    if (shard_is_remote(as->shard))
+        return false;
     uint64_t needed_us = as->seen.on_since_us + SKEW_US;
     if (as->seen.on_since_us == 0 || archive->demand.known.watermark_us >= needed_us)
         return false;
@@ -322,6 +326,10 @@ static void store_grace_or_close_readers(struct archive *archive)
 void archive_observe(struct archive *archive, uint64_t keep_us)
 {
     archive->keep_us = archive->options.is_memory_only ? 0 : keep_us;
+    if (archive->remote_due_us != 0 && archive->options.now->boot_us >= archive->remote_due_us) {
+        archive->remote_due_us = 0;
+        archive->progress++;
+    }
     update_known_state(archive);
     shorten_catalog_entries(archive);
     update_grace_period(archive);
@@ -339,4 +347,21 @@ void archive_observe(struct archive *archive, uint64_t keep_us)
         else if (!is_needed && as->is_on)
             archive_turn_off(as);
     }
+    rpc_sessions_serve(archive->sessions);
+}
+
+struct archive_summary archive_get_summary(const struct archive *archive, uint32_t shard)
+{
+    const struct archive_seen *seen = &archive->shards[shard].seen;
+    return (struct archive_summary){seen->on_since_us, seen->changed_us};
+}
+
+void archive_set_summary(struct archive *archive, uint32_t shard, struct archive_summary summary)
+{
+    struct archive_shard *as = &archive->shards[shard];
+    if (!shard_is_remote(as->shard))
+        return;
+    as->seen.on_since_us = summary.on_since_us;
+    as->seen.changed_us = summary.changed_us;
+    archive->progress++;
 }

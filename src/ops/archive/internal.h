@@ -71,6 +71,8 @@ struct archive {
     struct list orphans; /* readers that were freed while a helper thread uses them */
     struct list parked;  /* streams (archive_stream_park), the oldest first */
     size_t parked_count;
+    struct rpc_sessions *sessions; /* remote.h */
+    uint64_t remote_due_us; /* A remote reader continues at this time since boot; 0: none waits. */
     struct archive_shard *shards;
 };
 
@@ -84,6 +86,9 @@ bool archive_entry_has_changes(const struct entry *entry);
 /* ---- reader.c ---- */
 struct archive_reader;
 bool archive_reader_is_in_files(const struct archive_reader *reader);
+/* After ARCHIVE_END: returns a time up to which the shard has no further entry. */
+uint64_t archive_reader_watermark_us(const struct archive_reader *reader);
+void archive_reader_forget_end(struct archive_reader *reader); /* see remote_reader_forget_end */
 size_t archive_reader_loaded_size(const struct archive_reader *reader); /* bytes, at most */
 void archive_free_orphaned_readers(struct archive *archive);
 

@@ -7,6 +7,8 @@
 #include "base/util/mem.h"
 #include "base/util/version.h"
 #include "ops/archive/internal.h"
+#include "ops/archive/remote.h"
+#include "raft/group/remote.h"
 
 enum {
     LOAD_SIZE_MAX = 256 << 10,
@@ -22,8 +24,13 @@ struct archive_reader {
     bool is_loading, is_orphan;
     bool is_exhausted; /* the file `id` has no further record */
     bool has_gap;
-    size_t loaded_size; /* bytes of the payloads of the last load, until all are taken */
-    size_t taken;       /* the caller has moved past so many of the loaded entries */
+    bool is_served;               /* for another node */
+    bool has_only_keys;           /* see archive_reader_of_changed_keys */
+    struct remote_reader *remote; /* NULL: the entries come from this node */
+    uint64_t remote_from;         /* the first position of `remote` */
+    bool is_gap_certain;          /* The replica was readable at that position. */
+    size_t loaded_size;           /* bytes of the payloads of the last load, until all are taken */
+    size_t taken;                 /* the caller has moved past so many of the loaded entries */
     struct job job;
     struct archive_file_id id; /* the file that was read last; first_index 0: none */
     struct archive_place place;
@@ -63,10 +70,29 @@ struct archive_reader *archive_reader_after_time(struct archive *archive, uint32
         (struct archive_range){.first_index = 1, .is_by_time = true, .after_us = after_us});
 }
 
+struct archive_reader *archive_reader_for_other_node(struct archive *archive, uint32_t shard,
+                                                     bool is_by_time, uint64_t after)
+{
+    struct archive_reader *reader = is_by_time ? archive_reader_after_time(archive, shard, after)
+                                               : archive_reader_after_index(archive, shard, after);
+    reader->is_served = true;
+    return reader;
+}
+
+struct archive_reader *archive_reader_of_changed_keys(struct archive *archive, uint32_t shard,
+                                                      uint64_t after_index)
+{
+    struct archive_reader *reader = archive_reader_after_index(archive, shard, after_index);
+    reader->has_only_keys = true;
+    reader->remote = remote_reader_new(archive, shard, REMOTE_CHANGED_KEYS, after_index, false);
+    return reader;
+}
+
 static void destroy_reader(struct archive_reader *reader)
 {
     if (reader->is_orphan)
         list_remove(&reader->orphan_link);
+    remote_reader_free(reader->remote);
     archive_release_entries(&reader->entries, reader->taken);
     buf_free(&reader->entries);
     mem_free(reader);
@@ -92,6 +118,8 @@ void archive_free_orphaned_readers(struct archive *archive)
 
 bool archive_reader_is_in_files(const struct archive_reader *reader)
 {
+    if (reader->remote != NULL)
+        return remote_reader_loaded_size(reader->remote) > 0;
     return reader->is_loading ||
            (!reader->has_gap && (reader->entries.size > 0 ||
                                  reader->range.first_index <= shard_log_start(reader->as->shard)));
@@ -99,7 +127,19 @@ bool archive_reader_is_in_files(const struct archive_reader *reader)
 
 size_t archive_reader_loaded_size(const struct archive_reader *reader)
 {
-    return reader->loaded_size;
+    return reader->remote != NULL ? remote_reader_loaded_size(reader->remote) : reader->loaded_size;
+}
+
+/* An announcement may be ahead of the entries that have arrived. */
+uint64_t archive_reader_watermark_us(const struct archive_reader *reader)
+{
+    return reader->remote != NULL ? 0 : shard_watermark_us(reader->as->shard);
+}
+
+void archive_reader_forget_end(struct archive_reader *reader)
+{
+    if (reader->remote != NULL)
+        remote_reader_forget_end(reader->remote);
 }
 
 /* ---- files ---- */
@@ -251,7 +291,19 @@ static bool has_loaded_entry(const struct archive_reader *reader)
     return reader->taken < archive_entry_count(&reader->entries);
 }
 
-enum archive_status archive_reader_peek(struct archive_reader *reader, struct entry **entry)
+/* The files outlive a replica that has moved to another node. */
+static enum archive_status load_without_replica(struct archive_reader *reader)
+{
+    struct archive_range *range = &reader->range;
+    const struct archive_file *file =
+        range->is_by_time ? archive_files_find_time(&reader->as->files, range->after_us) : NULL;
+    if (file != NULL && file->id.first_index > range->first_index)
+        range->first_index = file->id.first_index;
+    return range->first_index <= shard_log_start(reader->as->shard) ? begin_load(reader)
+                                                                    : ARCHIVE_GAP;
+}
+
+static enum archive_status peek_here(struct archive_reader *reader, struct entry **entry)
 {
     const struct shard *shard = reader->as->shard;
     if (reader->is_loading)
@@ -264,7 +316,7 @@ enum archive_status archive_reader_peek(struct archive_reader *reader, struct en
         return reader->has_gap ? ARCHIVE_GAP : ARCHIVE_OK;
     }
     if (shard_has_lost_rows(shard))
-        return ARCHIVE_END;
+        return shard_is_placed(shard) ? load_without_replica(reader) : ARCHIVE_END;
     if (reader->range.is_by_time)
         skip_old_entries(reader);
     if (reader->range.first_index <= shard_log_start(shard))
@@ -275,8 +327,66 @@ enum archive_status archive_reader_peek(struct archive_reader *reader, struct en
     return ARCHIVE_OK;
 }
 
+static void move_to_other_nodes(struct archive_reader *reader, bool is_gap_certain)
+{
+    const struct archive_range *range = &reader->range;
+    size_t unread = archive_entry_count(&reader->entries) - reader->taken;
+    reader->remote_from = range->is_by_time ? range->after_us : range->first_index - unread - 1;
+    reader->is_gap_certain = is_gap_certain;
+    reader->remote = remote_reader_new(reader->archive, shard_id(reader->as->shard),
+                                       range->is_by_time ? REMOTE_BY_TIME : 0, reader->remote_from,
+                                       is_gap_certain);
+    archive_release_entries(&reader->entries, reader->taken);
+    buf_clear(&reader->entries);
+    reader->taken = reader->loaded_size = 0;
+}
+
+static void move_to_this_node(struct archive_reader *reader)
+{
+    uint64_t position = remote_reader_position(reader->remote);
+    reader->range.first_index = reader->range.is_by_time ? 1 : position + 1;
+    reader->range.after_us = position;
+    reader->id.first_index = 0;
+    reader->has_gap = false;
+    remote_reader_free(reader->remote);
+    reader->remote = NULL;
+}
+
+/* This node is tried again if it may have what the others lack, or needs no further help. */
+static bool should_try_this_node(const struct archive_reader *reader, enum archive_status status)
+{
+    bool has_moved = remote_reader_position(reader->remote) != reader->remote_from;
+    if (reader->has_only_keys || (status != ARCHIVE_GAP && status != ARCHIVE_END))
+        return false;
+    if (shard_is_readable(reader->as->shard))
+        return has_moved || !reader->is_gap_certain;
+    return has_moved && status == ARCHIVE_GAP;
+}
+
+enum archive_status archive_reader_peek(struct archive_reader *reader, struct entry **entry)
+{
+    const struct shard *shard = reader->as->shard;
+    enum archive_status status;
+    if (reader->remote != NULL) {
+        status = remote_reader_peek(reader->remote, entry);
+        if (!should_try_this_node(reader, status))
+            return status;
+        move_to_this_node(reader);
+    }
+    status = peek_here(reader, entry);
+    if (reader->is_served || !shard_is_placed(shard) ||
+        !(status == ARCHIVE_GAP || (status == ARCHIVE_END && shard_is_remote(shard))))
+        return status;
+    move_to_other_nodes(reader, shard_is_readable(shard));
+    return remote_reader_peek(reader->remote, entry);
+}
+
 void archive_reader_advance(struct archive_reader *reader)
 {
+    if (reader->remote != NULL) {
+        remote_reader_advance(reader->remote);
+        return;
+    }
     ASSERT(!reader->is_loading && !reader->has_gap);
     bool is_loaded = has_loaded_entry(reader);
     struct entry *entry = is_loaded

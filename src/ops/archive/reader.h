@@ -2,6 +2,8 @@
  * NOOP and MEMBERS. Recent entries come from the log in memory, and older ones from the files of
  * the archive, which a helper thread reads and verifies.
  *
+ * In a cluster that places its shards, a reader gets what this node lacks from other nodes.
+ *
  * A reader keeps nothing from being deleted: a reader that is too slow gets ARCHIVE_GAP. It needs
  * 256 KiB and the size of one entry. All functions run on the event loop thread. */
 #pragma once
@@ -30,6 +32,10 @@ struct archive_reader *archive_reader_after_index(struct archive *archive, uint3
 /* This reader returns only ROWS entries, beginning with the first one after the time after_us. */
 struct archive_reader *archive_reader_after_time(struct archive *archive, uint32_t shard,
                                                  uint64_t after_us);
+/* For a remote shard. Like archive_reader_after_index, but only the leader is asked, and the
+ * entries lack the values of keys and the rows of elements. */
+struct archive_reader *archive_reader_of_changed_keys(struct archive *archive, uint32_t shard,
+                                                      uint64_t after_index);
 /* Legal while a file is being read, and with NULL. Call it before archive_close. */
 void archive_reader_free(struct archive_reader *reader);
 

@@ -6,6 +6,7 @@
 #include "base/util/mem.h"
 #include "ops/archive/internal.h"
 #include "ops/cut/watermarks.h"
+#include "raft/group/remote.h"
 
 /* The newest parked stream is kept at any size. Otherwise each request would read a very large next
  * entry again, until its time has come. */
@@ -119,8 +120,10 @@ void archive_stream_park(struct archive_stream *stream)
 {
     struct archive *archive = stream->archive;
     bool is_in_files = false;
-    for (uint32_t id = 0; id < stream->shard_count; id++)
+    for (uint32_t id = 0; id < stream->shard_count; id++) {
         is_in_files |= archive_reader_is_in_files(stream->sources[id].reader);
+        archive_reader_forget_end(stream->sources[id].reader);
+    }
     if (!is_in_files) {
         archive_stream_free(stream);
         return;
@@ -161,7 +164,7 @@ static struct survey peek_at_shards(struct archive_stream *stream)
             survey.next_us = entry_stamp_us(source->next);
         if (status != ARCHIVE_END)
             continue;
-        uint64_t watermark_us = shard_watermark_us(stream->archive->shards[id].shard);
+        uint64_t watermark_us = archive_reader_watermark_us(source->reader);
         if (watermark_us < survey.final_us)
             survey.final_us = watermark_us;
     }
@@ -216,7 +219,8 @@ static void take_step(struct archive_stream *stream, uint64_t time_us)
 static bool are_all_shards_readable(const struct archive *archive)
 {
     REPLICAS_FOR_EACH(archive->options.replicas, id) {
-        if (!shard_is_readable(archive->shards[id].shard))
+        const struct shard *shard = archive->shards[id].shard;
+        if (!shard_is_readable(shard) && !shard_is_remote(shard))
             return false;
     }
     return true;

@@ -17,6 +17,7 @@
 #include "ops/archive/internal.h"
 #include "ops/cut/watermarks.h"
 #include "raft/group/active_set.h"
+#include "raft/group/remote.h"
 
 enum {
     JOB_SIZE = 4 << 20, /* a job is due with so many bytes, and takes no further entry then */
@@ -170,7 +171,10 @@ static bool is_oldest_file_expired(const struct archive *archive, const struct a
 {
     if (!as->is_on)
         return as->files.count > 0;
-    if (as->files.count <= 1 || archive->demand.has_grace || !archive->demand.known.has_caught_up)
+    /* The last file of a deleted replica does not grow any more. */
+    bool keeps_last = !shard_is_remote(as->shard) || !shard_has_lost_rows(as->shard);
+    if (as->files.count <= (keeps_last ? 1U : 0U) || archive->demand.has_grace ||
+        !archive->demand.known.has_caught_up)
         return false;
     uint64_t expiry_us = oldest_file_end_us(as) + archive->keep_us;
     return expiry_us < archive->options.now->wall_us &&
@@ -255,7 +259,8 @@ static bool is_write_due(struct archive *archive, uint32_t id)
     uint64_t last = last_writable_index(as);
     if (last <= as->synced_index)
         return false;
-    return as->failing_since_us != 0 || shard_flushed_index(as->shard) > as->synced_index ||
+    return as->failing_since_us != 0 || shard_is_remote(as->shard) ||
+           shard_flushed_index(as->shard) > as->synced_index ||
            shard_log_bytes_above(as->shard, as->synced_index) -
                    shard_log_bytes_above(as->shard, last) >=
                JOB_SIZE;
@@ -351,4 +356,11 @@ void archive_continue(struct archive *archive, struct archive_space space)
         if (archive->shards[id].is_on)
             update_kept_log(archive, &archive->shards[id]);
     }
+}
+
+bool archive_lacks_entries(const struct archive *archive, uint32_t shard)
+{
+    const struct archive_shard *as = &archive->shards[shard];
+    return as->is_on && !shard_has_lost_rows(as->shard) && !archive_is_failing(archive, as) &&
+           as->synced_index < shard_applied_index(as->shard);
 }

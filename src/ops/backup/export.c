@@ -259,7 +259,7 @@ enum backup_export_state backup_export_poll(struct backup_export *export)
     if (export->has_job)
         return BACKUP_EXPORT_WAITING;
     if (export->shard_count != cluster->replicas->shard_count)
-        return fail(export, "TRYAGAIN", CUT_SPLIT_TEXT);
+        return fail(export, "TRYAGAIN", BACKUP_SPLIT_TEXT);
     if (!export->has_time)
         return take_cut(export, is_archive_ready);
     if (export->stream == STREAM_NONE)

@@ -4,6 +4,9 @@
 
 #include "base/codec/fields.h"
 
+/* Ends a stream of frames. The tool then begins a new chain. */
+#define BACKUP_SPLIT_TEXT "a shard was split meanwhile; try again"
+
 enum { BACKUP_FRAME_HEADER_SIZE = 36 };
 
 /* In the stream of BACKUP BASE, the index, the term and the stamp are 0. */

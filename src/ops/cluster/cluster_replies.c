@@ -51,7 +51,8 @@ static bool has_known_leader(const struct cluster_state *cluster, uint32_t shard
 static const struct members *members_of_shard(const struct cluster_state *cluster, uint32_t shard)
 {
     const struct shard *replica = cluster_shard(cluster, shard);
-    return shard_awaits_first_rows(replica) ? cluster_members(cluster) : shard_members(replica);
+    return shard_members(replica)->count == 0 && shard > 0 ? cluster_members(cluster)
+                                                           : shard_members(replica);
 }
 
 static bool is_member_of_shard(const struct cluster_state *cluster, uint32_t shard, uint64_t id)

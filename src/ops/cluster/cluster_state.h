@@ -15,6 +15,7 @@ struct archive;
 struct cuts;
 struct exec;
 struct origin;
+struct placement;
 struct saves;
 struct redis_replicas;
 struct upgrade;
@@ -37,6 +38,7 @@ struct cluster_state {
     struct saves *saves;
     const struct redis_replicas *redis_replicas; /* admin_open sets it */
     struct membership *membership;
+    struct placement *placement;
     const struct upgrade *upgrade;
     const struct health *health;
     const struct peers *peers;   /* NULL: this node has no links */

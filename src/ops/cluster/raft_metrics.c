@@ -8,6 +8,7 @@
 
 #include "exec/state/counters.h"
 #include "ops/cluster/cluster_metrics.h"
+#include "raft/group/remote.h"
 #include "raft/group/split.h"
 #include "raft/membership/upgrade.h"
 #include "router/forward/origin.h"
@@ -270,7 +271,8 @@ static const struct metric shard_rows[] = {
      "Raft messages that no correct member sends."},
     {"writes", METRIC_TEXT, UNIT_NONE, AT(writes), "Whether writes make progress: ok or stalled."},
     {"rows", METRIC_TEXT, UNIT_NONE, AT(rows),
-     "The state of the rows on this node: whole, damaged, lost, refilling or cloning."},
+     "The state of the rows on this node: whole, damaged, lost, refilling, cloning, arriving or "
+     "remote."},
     {"data_size", METRIC_GAUGE, UNIT_BYTES, AT(data_size), "Size of the keys and values."},
     {0},
 };
@@ -278,8 +280,12 @@ static const struct metric shard_rows[] = {
 
 static const char *rows_state_name(const struct replicas *replicas, const struct shard *shard)
 {
+    if (shard_is_remote(shard) && shard_members(shard)->count > 0 && !shard_has_own_vote(shard))
+        return shard_has_own_member(shard) ? "arriving" : "remote";
     if (shard_awaits_clone(replicas, shard_id(shard)))
         return "cloning";
+    if (shard_is_remote(shard) && shard_members(shard)->count == 0)
+        return "remote";
     if (shard_has_lost_rows(shard))
         return "lost";
     if (shard_has_lost_memory(shard))

@@ -9,19 +9,28 @@
  *    flush has taken them, and the view can leave them out.
  *
  * If a view cannot be created, for example because a received snapshot is newer than T, the cut
- * returns to step 2. */
+ * returns to step 2.
+ *
+ * For a remote shard, its leader does steps 1 and 3 (served_views.h). It delays its flushes in
+ * between, because its shard may apply entries after T before it learns T. */
 #include "ops/cut/cut.h"
 
 #include <stdio.h>
 
+#include "base/os/fiber.h"
 #include "base/os/pace.h"
 #include "base/util/list.h"
 #include "base/util/mem.h"
 #include "base/util/mutants.h"
 #include "exec/catalog/upstream_entries.h"
-#include "exec/replica/freshness_rounds.h"
 #include "fsm/store/view.h"
+#include "ops/cut/catch_up.h"
+#include "ops/cut/remote_view.h"
+#include "ops/cut/served_views.h"
 #include "raft/group/active_set.h"
+#include "raft/group/remote.h"
+
+enum { RETRY_US = 50 * 1000, JOB_STACK_SIZE = 1 << 20 };
 
 /* A view keeps the row buffers in memory for as long as it is read. So if they have more than
  * KEPT_SIZE bytes, the cut first waits for a flush, but not for longer than FLUSH_WAIT_US. */
@@ -37,11 +46,10 @@ struct loop_load {
 };
 
 struct cut_shard {
-    uint64_t flush_index;      /* the cut requests flushes up to this log index */
-    uint64_t lead_term, round; /* the heartbeat round of step 1, if this node leads */
-    bool has_commit;
-    uint64_t commit; /* with has_commit: step 1 ends when this index is applied */
+    uint64_t flush_index; /* the cut requests flushes up to this log index */
+    struct catch_up catch_up;
     struct store_view *view;
+    struct remote_view *remote; /* in place of `view` */
 };
 
 struct cut {
@@ -59,8 +67,13 @@ struct cut {
     struct job *owner_job; /* the job that `job` runs; NULL: none is in progress */
     bool is_paced;         /* the job rests after its work (base/os/pace.h) */
     char error[512];
-    uint32_t shard_count; /* at cut_begin; the cut fails if the node gains a shard */
-    struct cut_shard shards[];
+    uint32_t shard_count; /* follows splits until the cut is ready */
+    struct cut_shard *shards;
+
+    uint64_t due_us; /* Other nodes are not asked again before this time. */
+    bool has_remote_rows;
+    struct remote_wait wait;
+    bool is_suspended; /* `job` has ended, but `owner_job` waits for wait.view */
 };
 
 struct cuts {
@@ -68,6 +81,9 @@ struct cuts {
     struct list all;
     size_t count;
     struct loop_load load;
+    struct served_views *served;
+    struct fiber_pool *fibers; /* of the export thread; NULL: none was needed yet */
+    uint64_t remote_change_count;
     bool needs_turn;
     bool is_stopped;
 };
@@ -86,13 +102,20 @@ static void fail_shard(struct cut *cut, uint32_t id, const char *why)
     (void)snprintf(cut->error, sizeof(cut->error), "shard %u: %s", id, why);
 }
 
+static void add_missing_shards(struct cut *cut)
+{
+    uint32_t count = cut->cuts->options.replicas->shard_count;
+    cut->shards = mem_realloc(cut->shards, count * sizeof(*cut->shards));
+    cut->sources = mem_realloc(cut->sources, count * sizeof(struct row_source *));
+    while (cut->shard_count < count)
+        cut->shards[cut->shard_count++] = (struct cut_shard){0};
+}
+
 struct cut *cut_begin(struct cuts *cuts)
 {
-    uint32_t count = cuts->options.replicas->shard_count;
-    struct cut *cut = mem_zero(sizeof(*cut) + count * sizeof(cut->shards[0]));
+    struct cut *cut = mem_zero(sizeof(*cut));
     cut->cuts = cuts;
-    cut->shard_count = count;
-    cut->sources = mem_zero(count * sizeof(struct row_source *));
+    add_missing_shards(cut);
     list_init(&cut->link);
     if (cuts->is_stopped) {
         fail(cut, STOPPING_TEXT);
@@ -117,8 +140,21 @@ static void free_views(struct cut *cut)
 {
     for (uint32_t id = 0; id < cut_shard_count(cut); id++) {
         store_view_free(cut->shards[id].view);
+        remote_view_free(cut->shards[id].remote);
         cut->shards[id].view = NULL;
+        cut->shards[id].remote = NULL;
     }
+}
+
+/* Returns to step 2. */
+static void restart(struct cut *cut)
+{
+    for (uint32_t id = 0; id < cut_shard_count(cut); id++) {
+        if (cut->shards[id].remote != NULL)
+            cut->due_us = cut->cuts->options.now->boot_us + RETRY_US;
+    }
+    free_views(cut);
+    cut->has_time = cut->has_remote_rows = false;
 }
 
 void cut_free(struct cut *cut)
@@ -130,6 +166,7 @@ void cut_free(struct cut *cut)
     list_remove(&cut->link);
     free_views(cut);
     mem_free(cut->sources);
+    mem_free(cut->shards);
     mem_free(cut);
 }
 
@@ -159,7 +196,8 @@ uint64_t cut_change_count(const struct cut *cut)
 uint64_t cut_log_index(const struct cut *cut, uint32_t shard)
 {
     ASSERT(shard < cut_shard_count(cut));
-    return store_view_index(cut->shards[shard].view);
+    const struct cut_shard *own = &cut->shards[shard];
+    return own->remote != NULL ? remote_view_index(own->remote) : store_view_index(own->view);
 }
 
 uint32_t cut_shard_count(const struct cut *cut)
@@ -175,37 +213,23 @@ struct row_source *const *cut_sources(const struct cut *cut)
 
 /* ---- step 1: catching up ---- */
 
-static bool is_leadership_confirmed(struct cut *cut, uint32_t id)
+/* Returns false while the shard has no leader, or this node becomes it. */
+static bool is_remote_view_held(struct cut *cut, uint32_t id)
 {
-    struct shard *shard = replicas_get(cut->cuts->options.replicas, id);
+    struct cuts *cuts = cut->cuts;
     struct cut_shard *own = &cut->shards[id];
-    if (own->lead_term == shard_lead_term(shard))
-        return shard_confirmed_read_round(shard) >= own->round;
-    struct raft_read read = shard_confirm_read(shard, cut->cuts->options.now->boot_us, false);
-    if (read.verdict == RAFT_READ_WAIT) {
-        own->lead_term = shard_lead_term(shard);
-        own->round = read.round;
-        cut->cuts->needs_turn = true;
-    }
-    return read.verdict == RAFT_READ_NOW;
+    uint64_t leader = shard_leader(replicas_get(cuts->options.replicas, id));
+    if (own->remote == NULL && rpc_is_linked(cuts->options.rpc, leader))
+        own->remote = remote_view_new(served_views_sessions(cuts->served), leader, id, &cut->wait);
+    if (own->remote != NULL && remote_view_update(own->remote) == REMOTE_VIEW_FAILED)
+        restart(cut);
+    return own->remote != NULL && remote_view_update(own->remote) == REMOTE_VIEW_HELD;
 }
 
-static bool has_caught_up(struct cut *cut, uint32_t id)
+static bool is_remote(const struct cut *cut, uint32_t id)
 {
-    const struct cuts_options *options = &cut->cuts->options;
-    const struct shard *shard = replicas_get(options->replicas, id);
-    struct cut_shard *own = &cut->shards[id];
-    if (NODE_MUTANT(cuts_do_not_catch_up))
-        return true;
-    if (!own->has_commit && shard_may_execute(shard)) {
-        own->has_commit = is_leadership_confirmed(cut, id);
-        own->commit = shard_commit_index(shard);
-    } else if (!own->has_commit) {
-        cut->cuts->needs_turn |= freshness_request_time(options->exec, id, cut->begun_us);
-        own->has_commit = freshness_time_us(options->exec, id) >= cut->begun_us;
-        own->commit = shard_applied_index(shard);
-    }
-    return own->has_commit && shard_applied_index(shard) >= own->commit;
+    return cut->shards[id].remote != NULL ||
+           shard_is_remote(replicas_get(cut->cuts->options.replicas, id));
 }
 
 /* ---- steps 2 and 3 ---- */
@@ -217,43 +241,90 @@ static bool waits_for_flush(const struct cut *cut, uint32_t id)
            options->now->boot_us - cut->begun_us < FLUSH_WAIT_US;
 }
 
-static void choose_time(struct cut *cut)
+/* Other nodes delay their flushes, so they are asked last, and only if all shards have leaders. */
+static bool have_all_caught_up(struct cut *cut)
 {
     const struct cuts_options *options = &cut->cuts->options;
-    bool is_possible = true;
-    REPLICAS_FOR_EACH(options->replicas, id)
-        is_possible &= has_caught_up(cut, id) &&
-                       shard_may_view(replicas_get(options->replicas, id)) &&
-                       !waits_for_flush(cut, id);
-    if (!is_possible)
+    bool is_ready = true, is_held = true;
+    REPLICAS_FOR_EACH(options->replicas, id) {
+        const struct shard *shard = replicas_get(options->replicas, id);
+        is_ready &= is_remote(cut, id) ? cut->shards[id].remote != NULL || shard_leader(shard) != 0
+                                       : catch_up_continue(&cut->shards[id].catch_up, options, id,
+                                                           cut->begun_us, &cut->cuts->needs_turn) &&
+                                             shard_may_view(shard) && !waits_for_flush(cut, id);
+    }
+    for (uint32_t id = 0; id < cut->shard_count && is_ready && options->now->boot_us >= cut->due_us;
+         id++)
+        is_held &= !is_remote(cut, id) || is_remote_view_held(cut, id);
+    return is_ready && is_held && options->now->boot_us >= cut->due_us;
+}
+
+static void choose_time(struct cut *cut)
+{
+    if (!have_all_caught_up(cut))
         return;
     cut->has_time = true;
     cut->change_count = cuts_change_count(cut->cuts);
-    cut->time_us = watermarks_highest_us(options->watermarks);
-    watermarks_request(options->watermarks, cut->time_us);
+    cut->time_us = watermarks_highest_us(cut->cuts->options.watermarks);
+    for (uint32_t id = 0; id < cut->shard_count; id++) {
+        const struct remote_view *remote = cut->shards[id].remote;
+        if (remote != NULL && remote_view_watermark_us(remote) > cut->time_us)
+            cut->time_us = remote_view_watermark_us(remote);
+    }
+    for (uint32_t id = 0; id < cut->shard_count; id++) {
+        if (cut->shards[id].remote != NULL)
+            remote_view_open(cut->shards[id].remote, cut->time_us, cut->is_brief);
+    }
+}
+
+enum progress { VIEW_AWAITED, VIEW_CREATED, VIEW_IMPOSSIBLE };
+
+static enum progress create_own_view(struct cut *cut, uint32_t id)
+{
+    struct shard *shard = replicas_get(cut->cuts->options.replicas, id);
+    struct cut_shard *own = &cut->shards[id];
+    if (own->view == NULL && shard_is_remote(shard))
+        return VIEW_IMPOSSIBLE;
+    if (own->view == NULL && shard_watermark_us(shard) < cut->time_us &&
+        !NODE_MUTANT(cuts_ignore_watermarks))
+        return VIEW_AWAITED;
+    if (own->view == NULL)
+        own->view = shard_view_new(shard, cut->time_us);
+    if (own->view == NULL || store_view_error(own->view) != NULL)
+        return VIEW_IMPOSSIBLE;
+    cut->sources[id] = store_view_source(own->view);
+    /* The view keeps the active row buffer, which grows until it is flushed. */
+    own->flush_index = cut->is_brief ? 0 : store_view_index(own->view);
+    return VIEW_CREATED;
+}
+
+/* After a split that this node does not know yet, the cut would lack the child. */
+static enum progress await_remote_view(struct cut *cut, uint32_t id)
+{
+    struct remote_view *remote = cut->shards[id].remote;
+    enum remote_view_state state = remote_view_update(remote);
+    if (state == REMOTE_VIEW_OPENING)
+        return VIEW_AWAITED;
+    if (state == REMOTE_VIEW_FAILED || remote_view_shard_count(remote) > cut->shard_count)
+        return VIEW_IMPOSSIBLE;
+    cut->sources[id] = remote_view_source(remote);
+    cut->has_remote_rows = true;
+    return VIEW_CREATED;
 }
 
 static void create_views(struct cut *cut)
 {
     bool is_complete = true;
+    /* This is repeated, because the time of another node may be in the future of this one. */
+    watermarks_request(cut->cuts->options.watermarks, cut->time_us);
     for (uint32_t id = 0; id < cut_shard_count(cut); id++) {
-        struct shard *shard = replicas_get(cut->cuts->options.replicas, id);
-        struct cut_shard *own = &cut->shards[id];
-        if (own->view == NULL && shard_watermark_us(shard) < cut->time_us &&
-            !NODE_MUTANT(cuts_ignore_watermarks)) {
-            is_complete = false;
-            continue;
-        }
-        if (own->view == NULL)
-            own->view = shard_view_new(shard, cut->time_us);
-        if (own->view == NULL || store_view_error(own->view) != NULL) {
-            free_views(cut);
-            cut->has_time = false;
+        enum progress progress =
+            cut->shards[id].remote != NULL ? await_remote_view(cut, id) : create_own_view(cut, id);
+        if (progress == VIEW_IMPOSSIBLE) {
+            restart(cut);
             return;
         }
-        cut->sources[id] = store_view_source(own->view);
-        /* The view keeps the active row buffer, which grows until it is flushed. */
-        own->flush_index = cut->is_brief ? 0 : store_view_index(own->view);
+        is_complete &= progress == VIEW_CREATED;
     }
     if (is_complete)
         cut->state = CUT_READY;
@@ -264,11 +335,13 @@ static const char *find_obstacle(const struct cut *cut, uint32_t id)
 {
     const struct shard *shard = replicas_get(cut->cuts->options.replicas, id);
     const struct cut_shard *own = &cut->shards[id];
+    if (is_remote(cut, id))
+        return shard_leader(shard) == 0 ? "it has no leader" : NULL;
     if (!shard_may_view(shard))
         return "its rows cannot be read on this node now; try another node";
-    if (!own->has_commit)
+    if (!own->catch_up.has_commit)
         return "no leader has confirmed in time that this node is up to date";
-    if (shard_applied_index(shard) < own->commit || (cut->has_time && own->view == NULL))
+    if (shard_applied_index(shard) < own->catch_up.commit || (cut->has_time && own->view == NULL))
         return "its log does not advance; the leader may be busy, or its disk full";
     return NULL;
 }
@@ -317,30 +390,72 @@ static void continue_waiting(struct cut *cut)
 static void check_views(struct cut *cut)
 {
     for (uint32_t id = 0; id < cut_shard_count(cut) && cut->state == CUT_READY; id++) {
-        const char *why = store_view_error(cut->shards[id].view);
+        struct store_view *view = cut->shards[id].view;
+        const char *why = view == NULL ? NULL : store_view_error(view);
         if (why != NULL)
             fail_shard(cut, id, why);
     }
 }
 
+static void for_each_own_view(const struct cut *cut, void (*function)(struct store_view *view))
+{
+    for (uint32_t id = 0; id < cut_shard_count(cut); id++) {
+        if (cut->shards[id].view != NULL)
+            function(cut->shards[id].view);
+    }
+}
+
+static void run_owner_job(void *argument)
+{
+    struct cut *cut = argument;
+    cut->owner_job->run(cut->owner_job);
+    for_each_own_view(cut, store_view_pause);
+}
+
+/* The own views are not paused while the fiber is suspended, because it may use their bytes. */
 static void run_job(struct job *job)
 {
     struct cut *cut = CONTAINER_OF(job, struct cut, job);
+    struct cuts *cuts = cut->cuts;
     struct pace begin = cut->is_paced ? pace_now() : (struct pace){0};
-    cut->owner_job->run(cut->owner_job);
-    for (uint32_t id = 0; id < cut_shard_count(cut); id++)
-        store_view_pause(cut->shards[id].view);
+    if (cut->has_remote_rows && cuts->fibers == NULL)
+        cuts->fibers = fiber_pool_new(JOB_STACK_SIZE);
+    if (cut->has_remote_rows && cut->wait.fiber == NULL)
+        cut->wait.fiber = fiber_new(cuts->fibers, run_owner_job, cut);
+    if (!cut->has_remote_rows)
+        run_owner_job(cut);
+    else if (!fiber_resume(cut->wait.fiber))
+        cut->wait.fiber = NULL;
     if (cut->is_paced)
         pace_rest(begin);
+}
+
+static void submit_job(struct cut *cut)
+{
+    cut->is_suspended = false;
+    cut->is_paced = cut->cuts->load.is_busy;
+    bool is_submitted = worker_submit(cut->cuts->options.worker, &cut->job);
+    ASSERT(is_submitted); /* The queue is much longer than CUTS_MAX. */
+}
+
+static void resume_if_fetched(struct cut *cut)
+{
+    if (cut->is_suspended &&
+        remote_view_fetch(cut->wait.view, cut->state == CUT_FAILED ? cut->error : NULL))
+        submit_job(cut);
 }
 
 static void end_job(struct job *job)
 {
     struct cut *cut = CONTAINER_OF(job, struct cut, job);
     struct job *owner_job = cut->owner_job;
+    cut->is_suspended = cut->wait.fiber != NULL;
+    if (cut->is_suspended) {
+        resume_if_fetched(cut);
+        return;
+    }
     cut->owner_job = NULL;
-    for (uint32_t id = 0; id < cut_shard_count(cut); id++)
-        store_view_end_job(cut->shards[id].view);
+    for_each_own_view(cut, store_view_end_job);
     check_views(cut);
     owner_job->done(owner_job);
 }
@@ -351,13 +466,10 @@ bool cut_submit(struct cut *cut, struct job *job)
     check_views(cut);
     if (cut->state == CUT_FAILED)
         return false;
-    for (uint32_t id = 0; id < cut_shard_count(cut); id++)
-        store_view_begin_job(cut->shards[id].view);
+    for_each_own_view(cut, store_view_begin_job);
     cut->owner_job = job;
-    cut->is_paced = cut->cuts->load.is_busy;
     cut->job = (struct job){.run = run_job, .done = end_job};
-    bool is_submitted = worker_submit(cut->cuts->options.worker, &cut->job);
-    ASSERT(is_submitted); /* The queue is much longer than CUTS_MAX. */
+    submit_job(cut);
     return true;
 }
 
@@ -368,12 +480,17 @@ struct cuts *cuts_new(const struct cuts_options *options)
     struct cuts *cuts = mem_zero(sizeof(*cuts));
     cuts->options = *options;
     list_init(&cuts->all);
+    cuts->served = served_views_new(&cuts->options);
     return cuts;
 }
 
 void cuts_free(struct cuts *cuts)
 {
-    ASSERT(cuts == NULL || cuts->count == 0);
+    if (cuts == NULL)
+        return;
+    ASSERT(cuts->count == 0);
+    served_views_free(cuts->served);
+    fiber_pool_free(cuts->fibers);
     mem_free(cuts);
 }
 
@@ -389,13 +506,14 @@ static void wake_shards_for_flush(const struct cut *cut)
 void cuts_update(struct cuts *cuts)
 {
     struct list *at, *after;
-    cuts->needs_turn = false;
+    cuts->needs_turn = served_views_update(cuts->served);
     LIST_FOR_EACH(at, after, &cuts->all) {
         struct cut *cut = CONTAINER_OF(at, struct cut, link);
         if (cut->state == CUT_WAITING)
             continue_waiting(cut);
         else if (cut->owner_job == NULL)
             check_views(cut);
+        resume_if_fetched(cut);
         wake_shards_for_flush(cut);
     }
 }
@@ -410,9 +528,14 @@ void cuts_record_turn(struct cuts *cuts, uint64_t cpu_us)
             .begin_us = now_us, .is_busy = load->cpu_us * BUSY_DIVISOR >= now_us - load->begin_us};
 }
 
+void cuts_count_remote_changes(struct cuts *cuts, uint64_t count)
+{
+    cuts->remote_change_count += count;
+}
+
 uint64_t cuts_change_count(const struct cuts *cuts)
 {
-    uint64_t count = 0;
+    uint64_t count = cuts->remote_change_count;
     REPLICAS_FOR_EACH(cuts->options.replicas, id) {
         struct store_counters counters =
             shard_store_counters(replicas_get(cuts->options.replicas, id));
@@ -430,7 +553,22 @@ bool cuts_need_flush(const struct cuts *cuts, uint32_t shard)
                 cut->shards[shard].flush_index)
             return true;
     }
-    return false;
+    return served_views_need_flush(cuts->served, shard);
+}
+
+bool cuts_delay_flush(const struct cuts *cuts, uint32_t shard)
+{
+    return served_views_delay_flush(cuts->served, shard);
+}
+
+bool cuts_use_shard(const struct cuts *cuts, uint32_t shard)
+{
+    for (const struct list *at = cuts->all.next; at != &cuts->all; at = at->next) {
+        const struct cut *cut = CONTAINER_OF(at, struct cut, link);
+        if (cut->state == CUT_READY && shard < cut->shard_count && cut->shards[shard].view != NULL)
+            return true;
+    }
+    return served_views_use_shard(cuts->served, shard);
 }
 
 bool cuts_need_turn(const struct cuts *cuts)
@@ -438,24 +576,29 @@ bool cuts_need_turn(const struct cuts *cuts)
     return cuts->needs_turn;
 }
 
-static void fail_all(struct cuts *cuts, const char *why)
+/* The views of a ready cut have the keys that the parent had at its time. */
+void cuts_handle_split(struct cuts *cuts)
 {
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &cuts->all) {
         struct cut *cut = CONTAINER_OF(at, struct cut, link);
-        if (cut->state != CUT_FAILED)
-            fail(cut, why);
+        if (cut->state != CUT_WAITING)
+            continue;
+        restart(cut);
+        add_missing_shards(cut);
+        cuts->needs_turn = true;
     }
-}
-
-void cuts_handle_split(struct cuts *cuts)
-{
-    fail_all(cuts, CUT_SPLIT_TEXT);
-    cuts->needs_turn |= cuts->count > 0;
 }
 
 void cuts_stop(struct cuts *cuts)
 {
+    struct list *at, *after;
     cuts->is_stopped = true;
-    fail_all(cuts, STOPPING_TEXT);
+    served_views_stop(cuts->served);
+    LIST_FOR_EACH(at, after, &cuts->all) {
+        struct cut *cut = CONTAINER_OF(at, struct cut, link);
+        if (cut->state != CUT_FAILED)
+            fail(cut, STOPPING_TEXT);
+        resume_if_fetched(cut);
+    }
 }

@@ -12,7 +12,8 @@
  *
  * Until it is freed, a cut keeps a LevelDB snapshot and at most two row buffers of each shard. So
  * rows that are replaced in the meantime still need disk space. A ready cut fails if LevelDB has an
- * error, a received snapshot replaces the rows, a shard is split, or the node stops.
+ * error, a received snapshot replaces the rows, or the node stops. The rows of a remote shard are
+ * read at another node (remote_view.h); its failure is an error of the row source.
  *
  * All functions run on the loop and do not block. */
 #pragma once
@@ -26,8 +27,6 @@ enum {
     CUTS_MAX = 8,                       /* cuts of one node at the same time */
     CUT_WAIT_MAX_US = 10 * 1000 * 1000, /* a cut fails if it is not ready after this time */
 };
-
-#define CUT_SPLIT_TEXT "a shard was split meanwhile; try again"
 
 enum cut_state {
     CUT_WAITING, /* for the leaders of the shards, or for entries that are not applied yet */
@@ -71,6 +70,7 @@ uint64_t cut_log_index(const struct cut *cut, uint32_t shard);
  * counts as one. The cut contains at least the first cut_change_count of them. */
 uint64_t cuts_change_count(const struct cuts *cuts); /* only on the loop; O(shards) */
 uint64_t cut_change_count(const struct cut *cut);
+void cuts_count_remote_changes(struct cuts *cuts, uint64_t count); /* only on the loop */
 
 uint32_t cut_shard_count(const struct cut *cut);
 
@@ -87,6 +87,7 @@ MUST_USE bool cut_submit(struct cut *cut, struct job *job);
 /* ---- for the node ---- */
 
 struct cuts_options { /* all pointers are borrowed */
+    struct rpc *rpc;  /* NULL: the node has no links */
     const struct turn_time *now;
     const struct replicas *replicas;
     struct exec *exec;
@@ -108,10 +109,15 @@ void cuts_record_turn(struct cuts *cuts, uint64_t cpu_us);
 /* Returns whether the shard should be flushed now, so that a cut keeps few rows in memory. */
 bool cuts_need_flush(const struct cuts *cuts, uint32_t shard);
 
+/* Returns whether no flush of the shard may begin, because another node chooses the time of a cut.
+ */
+bool cuts_delay_flush(const struct cuts *cuts, uint32_t shard);
+/* Returns whether a cut of any node would fail if the rows of the shard were deleted here. */
+bool cuts_use_shard(const struct cuts *cuts, uint32_t shard);
 /* Returns whether the loop must not sleep, because the next turn sends requests for a cut. */
 bool cuts_need_turn(const struct cuts *cuts);
 
-/* Fails all present cuts, because the node has gained a shard. A job in progress still ends. */
+/* To be called when the node has gained a shard. */
 void cuts_handle_split(struct cuts *cuts);
 
 /* Fails all present and future cuts, because the node stops. A job in progress still ends. */

@@ -253,7 +253,8 @@ static bool may_replace_data(struct upstream *upstream)
         return true;
     for (uint32_t id = 0; id < cluster->replicas->shard_count; id++) {
         const struct shard *shard = cluster_shard(cluster, id);
-        if (!shard_may_execute(shard) && !shard_is_readable(shard))
+        if (!shard_may_execute(shard) && !shard_is_readable(shard) &&
+            !(shard_is_remote(shard) && shard_announcer(shard) != 0))
             return false;
         const struct exec_shard *es = &cluster->exec->shards[id];
         for (int database = loan_shard_next_database(es, 0); database < DATABASE_MAX;

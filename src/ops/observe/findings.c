@@ -100,6 +100,12 @@ static const struct kind NEEDS_SNAPSHOT = {
 static const struct kind FOLLOWER_BEHIND = {
     "follower-behind", SEVERITY_WARNING, "monitoring.md",
     "Check its disk, its load and its network. Writes stall if the other followers fail."};
+static const struct kind PLACEMENT_BLOCKED = {
+    "placement-blocked", SEVERITY_WARNING, "growing.md",
+    "The cluster continues by itself when the cause is removed."};
+static const struct kind SHARDS_MOVING = {
+    "shards-moving", SEVERITY_NOTE, "growing.md",
+    "Nothing needs to be done. The snapshots show how far each move is."};
 static const struct kind IMPORT_INTERRUPTED = {
     "import-interrupted", SEVERITY_WARNING, "migration.md",
     "Remove the cause, or end the import with REPLICAOF NO ONE."};
@@ -245,6 +251,13 @@ static bool lacks_leader(const struct survey *survey, const struct survey_node *
     return node->info.shards[shard].leader == 0;
 }
 
+static bool lacks_leader_here(const struct survey *survey, const struct survey_node *node,
+                              uint32_t shard)
+{
+    return lacks_leader(survey, node, shard) &&
+           !bytes_is_word(node->info.shards[shard].rows, "remote");
+}
+
 static bool is_stalled(const struct survey *survey, const struct survey_node *node, uint32_t shard)
 {
     return !lacks_leader(survey, node, shard) &&
@@ -289,16 +302,24 @@ static bool has_diverged(const struct survey *survey, const struct survey_node *
     return find_follower(survey, node, shard).repair_index != 0;
 }
 
+/* A replica that is being placed on a node is no problem of this node. */
+static bool is_arriving(const struct survey *survey, const struct survey_node *node, uint32_t shard)
+{
+    return shard > 0 && survey->self->info.placement_replicas != 0 &&
+           bytes_is_word(find_follower(survey, node, shard).role, "learner");
+}
+
 static bool needs_snapshot(const struct survey *survey, const struct survey_node *node,
                            uint32_t shard)
 {
-    return bytes_is_word(find_follower(survey, node, shard).state, "snapshot");
+    return bytes_is_word(find_follower(survey, node, shard).state, "snapshot") &&
+           !is_arriving(survey, node, shard);
 }
 
 static bool is_behind(const struct survey *survey, const struct survey_node *node, uint32_t shard)
 {
     return find_follower(survey, node, shard).behind_ms >= FINDINGS_BEHIND_MS &&
-           !needs_snapshot(survey, node, shard);
+           !needs_snapshot(survey, node, shard) && !is_arriving(survey, node, shard);
 }
 
 /* ---- what the others know about a member ---- */
@@ -515,6 +536,47 @@ static void judge_node(struct judge *judge, const struct survey_node *node)
 
 /* ---- the cluster ---- */
 
+static bool is_down(const struct survey *survey, uint64_t node)
+{
+    for (size_t i = 0; i < survey->count; i++) {
+        if (id_of(&survey->nodes[i]) == node)
+            return survey->nodes[i].state == SURVEY_DOWN;
+    }
+    return true;
+}
+
+static bool has_last_majority(const struct survey *survey, const struct survey_node *node,
+                              uint32_t shard)
+{
+    (void)node;
+    const struct survey_node *leader = survey_find_leader(survey, shard);
+    size_t voters = 1, reachable = 1;
+    for (size_t i = 0; leader != NULL && i < leader->info.shards[shard].follower_count; i++) {
+        const struct follower_info *follower = &leader->info.shards[shard].followers[i];
+        voters += bytes_is_word(follower->role, "voter");
+        reachable += bytes_is_word(follower->role, "voter") && !is_down(survey, follower->node);
+    }
+    return reachable < voters && reachable <= voters / 2 + 1;
+}
+
+/* Returns true if it has judged the fault tolerance. */
+static bool judge_placement(struct judge *judge)
+{
+    const struct survey *survey = judge->survey;
+    const struct node_info *info = &survey->self->info;
+    if (info->placement_replicas == 0)
+        return false;
+    if (bytes_is_word(info->placement_state, "blocked"))
+        add(judge, &PLACEMENT_BLOCKED, NULL, "%.*s", TEXT(info->placement_obstacle));
+    if (info->placement_moves > 0)
+        add(judge, &SHARDS_MOVING, NULL, "the members of %" PRIu64 " shard%s are changing",
+            info->placement_moves, info->placement_moves == 1 ? "" : "s");
+    struct shard_list fragile = list_shards(survey, NULL, has_last_majority);
+    if (fragile.count > 0)
+        add(judge, &LAST_MAJORITY, NULL, "another failure may stop %s", fragile.text);
+    return fragile.count > 0;
+}
+
 static void judge_fault_tolerance(struct judge *judge)
 {
     size_t voters = 0, reachable = 0;
@@ -583,7 +645,7 @@ static void judge_cluster(struct judge *judge)
     if (leaderless.count > 0 && !is_outside(survey))
         add(judge, &NO_LEADER, NULL, "%s %s no leader", leaderless.text,
             leaderless.count == 1 ? "has" : "have")
-            ->prevents_ready = true;
+            ->prevents_ready = list_shards(survey, survey->self, lacks_leader_here).count > 0;
     if (info->loading != 0)
         add(judge, &LOADING, NULL,
             "clients get LOADING, because an import from Redis is incomplete")
@@ -612,7 +674,7 @@ static void judge_cluster(struct judge *judge)
         add(judge, &LOG_AHEAD, NULL,
             "the time of the log is %" PRIu64 " seconds ahead of the clock",
             info->log_time_ahead_ms / 1000);
-    if (!is_outside(survey))
+    if (!is_outside(survey) && !judge_placement(judge))
         judge_fault_tolerance(judge);
     judge_replicas_min(judge);
     judge_backup(judge);

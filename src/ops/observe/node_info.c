@@ -42,6 +42,10 @@ static const struct field NODE_FIELDS[] = {
     FIELD(node_info, upgrade_state),
     FIELD(node_info, users_state),
     FIELD(node_info, conflicting_directive),
+    FIELD(node_info, placement_state),
+    FIELD(node_info, placement_obstacle),
+    FIELD(node_info, placement_replicas),
+    FIELD(node_info, placement_moves),
     FIELD(node_info, sick),
     FIELD(node_info, appendfsync),
     FIELD(node_info, weakest_appendfsync),
@@ -89,9 +93,13 @@ static const struct field SHARD_FIELDS[] = {
 };
 
 static const struct field FOLLOWER_FIELDS[] = {
-    FIELD(follower_info, lag),          FIELD(follower_info, behind_ms),
-    FIELD(follower_info, lost_entries), FIELD(follower_info, repair_index),
-    FIELD(follower_info, state),        {0},
+    FIELD(follower_info, lag),
+    FIELD(follower_info, behind_ms),
+    FIELD(follower_info, lost_entries),
+    FIELD(follower_info, repair_index),
+    FIELD(follower_info, state),
+    FIELD(follower_info, role),
+    {0},
 };
 
 static const struct field SNAPSHOT_FIELDS[] = {

@@ -14,7 +14,7 @@ struct sessions;
  * malformed field is 0 or empty. */
 struct follower_info {
     uint64_t node, lag, behind_ms, lost_entries, repair_index;
-    struct bytes state;
+    struct bytes state, role;
 };
 
 struct snapshot_info {
@@ -33,7 +33,8 @@ struct shard_info {
 struct node_info {
     struct bytes quoin_version, sick, appendfsync, weakest_appendfsync, maxmemory_policy;
     struct bytes rdb_last_bgsave_status, archive_state, cluster_version, upgrade_state, users_state;
-    struct bytes conflicting_directive, tls_certificate;
+    struct bytes conflicting_directive, tls_certificate, placement_state, placement_obstacle;
+    uint64_t placement_replicas, placement_moves;
     uint64_t tls_certificate_expiry_time, tls_files_refused, audit_log_failing;
     struct bytes settings; /* This and the next three are fingerprints (fingerprints.h). */
     uint64_t stored_users, users, users_other;

@@ -273,6 +273,8 @@ size_t raft_peers(const struct raft *raft, struct raft_peer_status *out)
             .is_voter = peer->is_voter,
             .is_installing = peer->is_installing,
             .has_lost_rows = peer->rows_lost,
+            .has_confirmed_rows = !peer->rows_lost && !peer->install_wanted &&
+                                  !peer->is_installing && peer->match >= raft->membership.index,
             .has_lost_entries = peer->match < peer->lost_match,
             .repair_index = raft_peer_repair_index(raft, peer),
             .health_level = peer->health_level,

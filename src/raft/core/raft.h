@@ -561,6 +561,16 @@ MUST_USE bool raft_note_snapshot_installed(struct raft *raft, raft_index index, 
  * not the only voter. */
 void raft_set_rows_lost(struct raft *raft);
 
+/* For a node that is not in the configuration of the committed entry (index, term). Returns whether
+ * it may replace its log: it does not lead, and its log is not more up-to-date than this entry. A
+ * later log may belong to a configuration that has added the node again. */
+bool raft_may_leave_at(const struct raft *raft, raft_index index, raft_term term);
+/* Like a snapshot that brings no rows: the log is empty and starts after the entry, and the rows
+ * are lost. So the node still votes for no candidate that lacks an entry which it has
+ * acknowledged. REQUIRES: raft_may_leave_at. */
+void raft_leave_at(struct raft *raft, raft_index index, raft_term term,
+                   const struct raft_membership *membership);
+
 /* Sets whether this node may campaign; initially it may. A follower with a long apply backlog
  * should not lead (L6). */
 void raft_set_electable(struct raft *raft, bool is_electable);
@@ -611,6 +621,9 @@ struct raft_peer_status {
     /* The last answer of the peer reported that its rows are lost. Such a peer cannot become the
      * leader. */
     bool has_lost_rows;
+    /* The peer had its rows when it acknowledged the newest configuration, or later. So it will not
+     * delete them because of an earlier one (raft_leave_at). */
+    bool has_confirmed_rows;
     /* The peer has lost entries that it had acknowledged, and does not have them again yet. */
     bool has_lost_entries;
     /* The peer has diverged, and needs a snapshot with at least this index; 0: it has not. */

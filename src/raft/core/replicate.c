@@ -705,6 +705,16 @@ void raft_on_install(struct raft *raft, const struct raft_message *message)
     }
 }
 
+static void replace_log(struct raft *raft, raft_index index, raft_term term,
+                        const struct raft_membership *membership)
+{
+    raft_log_reset(&raft->log, index, term);
+    raft->follower.matched = raft->follower.acked = 0;
+    raft->membership = raft->membership_before = *membership;
+    raft_update_peers(raft);
+    raft->members_changed = true;
+}
+
 /* Changes the log after a snapshot was installed (thesis 5.1, figure 5.3). If the log contains the
  * last entry of the snapshot, the later entries are kept, because this node may have acknowledged
  * them. Otherwise the log is emptied and starts after the snapshot. */
@@ -715,11 +725,7 @@ static void update_log_after_snapshot(struct raft *raft, raft_index index, raft_
     bool contains = index >= raft->log.base_index && index <= raft->log.last &&
                     raft_log_term(&raft->log, index) == term;
     if (!contains) {
-        raft_log_reset(&raft->log, index, term);
-        raft->follower.matched = raft->follower.acked = 0;
-        raft->membership = raft->membership_before = *membership;
-        raft_update_peers(raft);
-        raft->members_changed = true;
+        replace_log(raft, index, term, membership);
     } else if (membership->index > raft->membership.index) {
         raft_members_adopt(raft, membership);
     }
@@ -752,4 +758,21 @@ bool raft_note_snapshot_installed(struct raft *raft, raft_index index, raft_term
     raft->follower.ack_due = raft->follower.matched > 0;
     raft->is_dirty = true;
     return true;
+}
+
+bool raft_may_leave_at(const struct raft *raft, raft_index index, raft_term term)
+{
+    return raft->role != RAFT_LEADER && index >= raft->commit &&
+           raft_log_is_up_to_date(&raft->log, index, term);
+}
+
+void raft_leave_at(struct raft *raft, raft_index index, raft_term term,
+                   const struct raft_membership *membership)
+{
+    ASSERT(!raft->in_ready && raft_may_leave_at(raft, index, term));
+    raft_become_follower(raft, term > raft->hard.term ? term : raft->hard.term, 0);
+    replace_log(raft, index, term, membership);
+    raft->commit = raft->applied = index;
+    raft->follower.has_diverged = raft->follower.divergence_report_due = false;
+    raft->rows_lost = raft->is_dirty = true;
 }

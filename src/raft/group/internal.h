@@ -50,6 +50,16 @@ struct shard_catch_up {
     uint64_t leader_commit;
 };
 
+/* The last announcement of another node (remote.c). */
+struct shard_announced {
+    uint64_t leader; /* 0: that node no longer leads, or there is no link to it */
+    uint64_t last_leader, term;
+    struct store_meta position; /* points to the next two buffers */
+    struct buf encoded_members, lineage;
+    struct members members;
+    bool lacks_this_node;
+};
+
 struct shard {
     uint32_t id;
     uint64_t node_id, store_id;
@@ -105,6 +115,7 @@ struct shard {
     } own_split;        /* the last split entry that this node has proposed (split.h) */
     bool has_lost_rows; /* nothing is applied until a snapshot brings new rows */
     struct shard_recovery recovery;
+    struct shard_announced *announced; /* NULL: the cluster does not place its shards */
 };
 
 /* ---- shard.c ---- */
@@ -133,6 +144,10 @@ static inline bool shard_has_proposed_split(const struct shard *shard)
 {
     return shard->own_split.term != 0 && shard->own_split.term == shard->lead_term;
 }
+
+/* ---- remote.c ---- */
+
+void shard_free_announcement(struct shard *shard);
 
 /* ---- open.c ---- */
 void shard_set_start_reason(struct shard *shard, struct bytes why);

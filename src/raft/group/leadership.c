@@ -2,20 +2,31 @@
  * the confirmation of reads. */
 #include "base/util/assert.h"
 #include "raft/group/internal.h"
+#include "raft/group/remote.h"
+
+/* A learner without rows also receives the messages of Raft, which may be newer. */
+static bool has_newer_announcement(const struct shard *shard)
+{
+    if (!shard_is_remote(shard))
+        return false;
+    uint64_t term = raft_term_now(shard->raft);
+    return shard->announced->term > term ||
+           (shard->announced->term == term && shard->announced->leader != 0);
+}
 
 uint64_t shard_leader(const struct shard *shard)
 {
-    return raft_leader(shard->raft);
+    return has_newer_announcement(shard) ? shard->announced->leader : raft_leader(shard->raft);
 }
 
 uint64_t shard_last_leader(const struct shard *shard)
 {
-    return shard->last_leader;
+    return has_newer_announcement(shard) ? shard->announced->last_leader : shard->last_leader;
 }
 
 uint64_t shard_term(const struct shard *shard)
 {
-    return raft_term_now(shard->raft);
+    return has_newer_announcement(shard) ? shard->announced->term : raft_term_now(shard->raft);
 }
 
 /* Called about ten times per request, so its assertion is in shard_may_execute. */

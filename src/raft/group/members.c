@@ -4,6 +4,7 @@
 
 #include "base/util/mutants.h"
 #include "raft/group/internal.h"
+#include "raft/group/remote.h"
 
 _Static_assert(MEMBERS_MAX == (int)RAFT_MEMBERS_MAX, "one limit");
 
@@ -60,7 +61,8 @@ void shard_reload_members(struct shard *shard)
 
 const struct members *shard_members(const struct shard *shard)
 {
-    return &shard->members;
+    bool is_announced = shard_is_remote(shard) && shard->announced->term != 0;
+    return is_announced ? &shard->announced->members : &shard->members;
 }
 
 uint64_t shard_members_version(const struct shard *shard)
@@ -120,6 +122,8 @@ enum raft_err shard_change_members(struct shard *shard, uint64_t boot_us, struct
 bool shard_members_are_committed(const struct shard *shard)
 {
     uint64_t commit = raft_commit_index(shard->raft);
+    if (shard_is_remote(shard))
+        return shard->announced->leader != 0;
     return raft_leader(shard->raft) != 0 && !shard->has_lost_rows && shard->members.count > 0 &&
            raft_membership(shard->raft)->index <= commit &&
            raft_applied_index(shard->raft) == commit;

@@ -393,6 +393,7 @@ void shard_close(struct shard *shard)
     entry_log_fini(&shard->log);
     entry_log_fini(&shard->replaced);
     raft_free(shard->raft);
+    shard_free_announcement(shard);
     mem_free(shard->pending);
     buf_free(&shard->recovery.reason);
     mem_free(shard);

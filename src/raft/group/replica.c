@@ -10,6 +10,7 @@
 #include "base/codec/lineage.h"
 #include "base/util/mutants.h"
 #include "raft/group/internal.h"
+#include "raft/group/remote.h"
 
 static void forget_if_diverged(struct shard *shard)
 {
@@ -70,7 +71,7 @@ bool shard_contradicts_stamp(const struct shard *shard, uint64_t index, uint64_t
         return entry_log_stamp_us(log, index) != stamp_us;
     if (shard->has_lost_rows)
         return false;
-    uint64_t applied_us = shard_watermark_us(shard);
+    uint64_t applied_us = store_applied(shard->fsm.store).stamp_us;
     return index > shard_applied_index(shard) ? stamp_us < applied_us
                                               : stamp_us > applied_us && stamp_us > 1;
 }
@@ -79,7 +80,7 @@ bool shard_is_readable(const struct shard *shard)
 {
     ASSERT(!shard->catch_up.has_caught_up || !shard->has_lost_rows);
     bool has_caught_up = shard->catch_up.has_caught_up || NODE_MUTANT(replicas_answer_at_once);
-    if (!has_caught_up || shard->has_lost_rows)
+    if (!has_caught_up || shard->has_lost_rows || shard_is_remote(shard))
         return false;
     return members_find(&shard->members, shard->node_id) != NULL;
 }
@@ -91,6 +92,8 @@ bool shard_is_verified(const struct shard *shard)
 
 struct bytes shard_lineage(const struct shard *shard)
 {
+    if (shard_is_remote(shard))
+        return shard->announced->position.lineage;
     return shard->has_lost_rows ? bytes_of(NULL, 0) : store_applied(shard->fsm.store).lineage;
 }
 

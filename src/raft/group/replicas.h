@@ -1,6 +1,6 @@
 /* The table of the replicas of this node: the shards that it has, by their ids. A node has one such
- * table, and its components borrow it. At present each node has a replica of each shard. Code that
- * means "the shards here" uses the loops of this file, and does not count to shard_count. */
+ * table, and its components borrow it. It has a struct shard for each shard of the cluster, even if
+ * the rows are only on other nodes (remote.h). */
 #pragma once
 
 #include "raft/group/shard.h"

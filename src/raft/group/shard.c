@@ -6,6 +6,7 @@
 #include "base/util/mutants.h"
 #include "base/util/steps.h"
 #include "raft/group/internal.h"
+#include "raft/group/remote.h"
 
 uint64_t shard_own_node_id(const struct shard *shard)
 {
@@ -556,7 +557,8 @@ uint64_t shard_log_time_us(struct shard *shard, uint64_t boot_us)
 
 uint64_t shard_watermark_us(const struct shard *shard)
 {
-    return store_applied(shard->fsm.store).stamp_us;
+    return shard_is_remote(shard) ? shard->announced->position.stamp_us
+                                  : store_applied(shard->fsm.store).stamp_us;
 }
 
 bool shard_has_proposed_time(const struct shard *shard, uint64_t time_us)

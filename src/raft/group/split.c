@@ -1,6 +1,7 @@
 #include "raft/group/split.h"
 
 #include "raft/group/internal.h"
+#include "raft/group/remote.h"
 
 struct bytes shard_slot_table(const struct shard *shard)
 {
@@ -78,7 +79,9 @@ bool shard_awaits_clone(const struct replicas *replicas, uint32_t id)
 
 bool shard_needs_rows_of_others(const struct replicas *replicas, uint32_t id)
 {
-    return shard_has_lost_rows(replicas_get(replicas, id)) && !shard_awaits_clone(replicas, id);
+    const struct shard *shard = replicas_get(replicas, id);
+    return shard_has_lost_rows(shard) && !shard_is_remote(shard) &&
+           !shard_awaits_clone(replicas, id);
 }
 
 bool shard_store_term(struct shard *shard, uint64_t term)

@@ -37,8 +37,8 @@ MUST_USE bool shard_must_clone_first(struct shard *shard, uint64_t index, uint64
 /* Returns the child for which the parent holds its flushes. NULL: there is none, or not yet. */
 struct shard *shard_find_child(const struct replicas *replicas, const struct shard *parent);
 
-/* For a replica without rows, exactly one of these is true: the local parent will give it a clone,
- * or it needs a snapshot from another node. O(replicas) if it has no rows. */
+/* For a replica without rows: the local parent will give it a clone, or its readers need a snapshot
+ * from another node, because it is not remote. O(replicas) if it has no rows. */
 bool shard_awaits_clone(const struct replicas *replicas, uint32_t id);
 bool shard_needs_rows_of_others(const struct replicas *replicas, uint32_t id);
 

@@ -4,6 +4,7 @@
  * are dead (raft/peers/watch.c), that member still follows this node, and its clients or its log
  * are cut off. Neither of the two nodes can know which one is the cause. So both are sick, and a
  * third node leads. */
+#include "raft/group/remote.h"
 #include "raft/health/internal.h"
 
 enum {
@@ -109,7 +110,8 @@ static void update_majority(struct health *health, const struct census *census)
 static uint32_t find_shard_without_majority(const struct health *health, struct census *census)
 {
     REPLICAS_FOR_EACH(health->subjects.replicas, id) {
-        if (id == 0 || shard_leader(replicas_get(health->subjects.replicas, id)) != 0)
+        const struct shard *shard = replicas_get(health->subjects.replicas, id);
+        if (id == 0 || shard_leader(shard) != 0 || shard_is_remote(shard))
             continue;
         *census = take_census(health, id);
         if (!has_majority(census))

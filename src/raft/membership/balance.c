@@ -39,7 +39,7 @@ static size_t count_led_shards_per_voter(const struct membership *membership,
     size_t count = 0;
     for (uint32_t i = 0; i < members->count; i++) {
         uint64_t node = members->at[i].node;
-        if (!members->at[i].is_voter || membership_exceeds_node_max(membership, node))
+        if (!members->at[i].is_voter || membership_must_leave(membership, node))
             continue;
         loads[count++] = (struct plan_load){
             .node = node,
@@ -69,6 +69,20 @@ void membership_set_balancing(struct membership *membership, bool is_on)
     membership->keeps_leaderships = !is_on;
 }
 
+/* Returns the voter of the shard that should take it over, or 0. */
+static uint64_t find_target(const struct membership *membership, const struct shard *shard,
+                            const struct plan_load *all, size_t all_count)
+{
+    struct plan_load loads[MEMBERS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < all_count; i++) {
+        const struct member *member = members_find(shard_members(shard), all[i].node);
+        if (member != NULL && member->is_voter)
+            loads[count++] = all[i];
+    }
+    return plan_transfer_target(loads, count, membership->options.identity->node_id);
+}
+
 /* Transfers at most one shard per call, because the counts are up to date only after the
  * transfer. */
 void membership_balance_leaders(struct membership *membership)
@@ -77,12 +91,11 @@ void membership_balance_leaders(struct membership *membership)
         return;
     struct plan_load loads[MEMBERS_MAX];
     size_t count = count_led_shards_per_voter(membership, loads);
-    uint64_t to = plan_transfer_target(loads, count, membership->options.identity->node_id);
-    ASSERT(to != membership->options.identity->node_id);
-    for (uint32_t id = membership->options.replicas->shard_count; to != 0 && id-- > 0;) {
+    for (uint32_t id = membership->options.replicas->shard_count; id-- > 0;) {
         struct shard *shard = replicas_get(membership->options.replicas, id);
         uint64_t term = shard_lead_term(shard);
-        if (term == 0 || has_failed_recently(membership, id, to) ||
+        uint64_t to = term == 0 ? 0 : find_target(membership, shard, loads, count);
+        if (to == 0 || has_failed_recently(membership, id, to) ||
             shard_transfer_leadership_now(shard, membership->now_us, to) == 0)
             continue;
         struct upkeep *upkeep = &membership->upkeep[id];

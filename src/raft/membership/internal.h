@@ -2,6 +2,7 @@
 #pragma once
 
 #include "raft/membership/membership.h"
+#include "raft/membership/plan.h"
 
 /* A node without contact for longer than this is not reachable. */
 enum { MEMBERSHIP_CONTACT_US = 500000 };
@@ -36,6 +37,7 @@ struct upkeep {
     uint64_t balanced_to;
     uint64_t balanced_term;
     uint64_t balanced_us;
+    struct membership_move move;
 };
 
 struct membership {
@@ -45,6 +47,7 @@ struct membership {
     size_t joining_count;
     struct leaving leaving[MEMBERS_MAX];
     size_t leaving_count;
+    struct membership_placement placement;
     struct upkeep *upkeep; /* one for each shard */
     bool is_growing;       /* listed nodes may still lack a place in shard 0 (rejoin.c) */
     bool has_joined;       /* this process has been a member with a leader (scaling.c) */
@@ -86,7 +89,8 @@ bool membership_has_current_members(const struct membership *membership, uint32_
 bool membership_has_quorum_without(const struct membership *membership, uint32_t shard,
                                    uint64_t voter);
 
-/* True if the node is a voter of any shard except shard 0, or if this is unknown. */
+/* True if the node is a voter of any shard except shard 0, or if this is unknown. With placement,
+ * a learner counts, too, because it is promoted whatever its role in shard 0 is. */
 bool membership_may_vote_in_other_shard(const struct membership *membership, uint64_t node);
 
 bool membership_exceeds_node_max(const struct membership *membership, uint64_t node);
@@ -97,6 +101,16 @@ bool membership_exceeds_node_max(const struct membership *membership, uint64_t n
  * in a later step. REQUIRES: this node leads the shard. */
 bool membership_propose_change(struct membership *membership, uint32_t shard,
                                enum raft_change_kind kind, const struct member *member);
+
+/* Demotes or removes a member of a shard other than shard 0. If the member is this node, transfers
+ * the leadership instead, and the new leader makes the change. */
+bool membership_remove_or_demote(struct membership *membership, uint32_t id,
+                                 const struct plan_change *change);
+
+/* ---- moves.c ---- */
+
+/* Executes the last order, or promotes a learner. REQUIRES: this node leads the shard. */
+void moves_step(struct membership *membership, uint32_t id);
 
 /* ---- rejoin.c ---- */
 

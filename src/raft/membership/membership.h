@@ -88,6 +88,31 @@ MUST_USE bool membership_remove_node(struct membership *membership, uint64_t boo
  * interval. */
 void membership_propose_soon(struct membership *membership);
 
+/* ---- a cluster that places its shards (moves.c) ---- */
+
+struct membership_placement {
+    bool is_on;            /* The other shards no longer copy the members of shard 0. */
+    bool delays_new_nodes; /* Shard 0 has keys that a new node should not receive. */
+    /* These members leave the cluster as soon as they belong to no other shard. */
+    uint64_t draining[MEMBERS_MAX];
+    uint32_t draining_count;
+};
+/* Copies the struct. */
+void membership_set_placement(struct membership *membership,
+                              const struct membership_placement *placement);
+
+struct membership_move {
+    uint64_t node;         /* 0: there is no order */
+    bool is_addition;      /* otherwise the node is removed */
+    uint64_t members_hash; /* The order is valid only for these members. */
+};
+uint64_t membership_hash_members(struct bytes members); /* of an encoded list */
+/* Lets the next step try this order once, if this node leads the shard. REQUIRES: shard > 0. */
+void membership_order_move(struct membership *membership, uint32_t shard,
+                           struct membership_move move);
+/* True if a node with another data directory applies for the place of this member of shard 0. */
+bool membership_is_being_replaced(const struct membership *membership, const struct member *member);
+
 /* ---- state ---- */
 
 /* Returns how many nodes are joining: RAFT ADD named them, and they are not members yet. */
@@ -95,6 +120,8 @@ size_t membership_joining_count(const struct membership *membership);
 const struct member *membership_joining_at(const struct membership *membership, size_t position);
 bool membership_is_leaving(const struct membership *membership, uint64_t node);
 
+/* True if the node is drained, or if its number exceeds node_max_file. */
+bool membership_must_leave(const struct membership *membership, uint64_t node);
 /* True while this node still votes, although its number exceeds node_max_file. */
 bool membership_awaits_own_removal(const struct membership *membership);
 

@@ -58,3 +58,19 @@ bool membership_propose_change(struct membership *membership, uint32_t id,
     log_change(options->log, id, kind, member);
     return true;
 }
+
+bool membership_remove_or_demote(struct membership *membership, uint32_t id,
+                                 const struct plan_change *change)
+{
+    ASSERT(change->kind == RAFT_DEMOTE || change->kind == RAFT_REMOVE);
+    if (change->member.node != membership->options.identity->node_id)
+        return membership_propose_change(membership, id, change->kind, &change->member);
+    uint64_t successor = shard_transfer_leadership_now(
+        replicas_get(membership->options.replicas, id), membership->now_us, 0);
+    if (successor != 0)
+        log_write(membership->options.log, LOG_LEVEL_NOTICE,
+                  "Shard %u: transferring leadership to node %llu because this node is being "
+                  "removed",
+                  id, (ull)successor);
+    return successor != 0;
+}

@@ -101,16 +101,16 @@ void scaling_admit_new_nodes(struct membership *membership)
 bool scaling_hand_over_if_leaving(struct membership *membership)
 {
     const struct members *members = membership_first_shard_members(membership);
-    if (!membership_exceeds_node_max(membership, membership->self.node))
+    if (!membership_must_leave(membership, membership->self.node))
         return false;
     for (uint32_t i = 0; i < members->count; i++) {
         uint64_t node = members->at[i].node;
-        if (!members->at[i].is_voter || membership_exceeds_node_max(membership, node) ||
+        if (!members->at[i].is_voter || membership_must_leave(membership, node) ||
             shard_transfer_leadership_now(replicas_get(membership->options.replicas, 0),
                                           membership->now_us, node) == 0)
             continue;
         log_write(membership->options.log, LOG_LEVEL_NOTICE,
-                  "Shard 0: transferring leadership to node %llu because of node-max-file",
+                  "Shard 0: transferring leadership to node %llu because this node leaves",
                   (ull)node);
         return true;
     }

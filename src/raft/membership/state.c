@@ -1,4 +1,5 @@
 /* The state of the members, from which the other files derive their decisions. */
+#include "raft/group/remote.h"
 #include "raft/membership/internal.h"
 #include "raft/membership/plan.h"
 
@@ -30,13 +31,22 @@ bool membership_exceeds_node_max(const struct membership *membership, uint64_t n
     return membership->node_max != 0 && node > membership->node_max;
 }
 
+bool membership_must_leave(const struct membership *membership, uint64_t node)
+{
+    for (uint32_t i = 0; i < membership->placement.draining_count; i++) {
+        if (membership->placement.draining[i] == node)
+            return true;
+    }
+    return membership_exceeds_node_max(membership, node);
+}
+
 bool membership_is_leaving(const struct membership *membership, uint64_t node)
 {
     for (size_t i = 0; i < membership->leaving_count; i++) {
         if (membership->leaving[i].node == node)
             return true;
     }
-    return membership_exceeds_node_max(membership, node);
+    return membership_must_leave(membership, node);
 }
 
 bool membership_can_reach(const struct membership *membership, uint64_t boot_us, uint64_t node)
@@ -55,7 +65,8 @@ bool membership_has_current_members(const struct membership *membership, uint32_
     ASSERT(shard < membership->options.replicas->shard_count);
     const struct shard *known = replicas_get(membership->options.replicas, shard);
     return shard_members_are_committed(known) &&
-           members_find(shard_members(known), membership->options.identity->node_id) != NULL;
+           (shard_is_remote(known) ||
+            members_find(shard_members(known), membership->options.identity->node_id) != NULL);
 }
 
 /* A voter counts only if both the links and the Raft core had recent contact with it. After a link
@@ -86,7 +97,8 @@ bool membership_may_vote_in_other_shard(const struct membership *membership, uin
     for (uint32_t id = 1; id < membership->options.replicas->shard_count; id++) {
         const struct member *member =
             members_find(shard_members(replicas_get(membership->options.replicas, id)), node);
-        if ((member != NULL && member->is_voter) || !membership_has_current_members(membership, id))
+        if ((member != NULL && (member->is_voter || membership->placement.is_on)) ||
+            !membership_has_current_members(membership, id))
             return true;
     }
     return false;

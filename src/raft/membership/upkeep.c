@@ -42,7 +42,7 @@ static void add_joining_node(struct membership *membership)
             continue;
         }
         joining->member.is_voter = false;
-        if (joining->is_formed &&
+        if (joining->is_formed && !membership->placement.delays_new_nodes &&
             membership_propose_change(membership, 0, RAFT_ADD_LEARNER, &joining->member))
             return;
     }
@@ -87,11 +87,13 @@ static void drop_ended_remove_requests(struct membership *membership)
 static void remove_leaving_node(struct membership *membership)
 {
     const struct members *members = membership_first_shard_members(membership);
-    if (membership_exceeds_node_max(membership, membership->self.node))
+    if (membership_must_leave(membership, membership->self.node))
         return; /* The nodes that should remain may not exist. */
     for (uint32_t i = members->count; i-- > 0;) {
         struct member member = members->at[i]; /* copied, because a change replaces the list */
-        if (!membership_is_leaving(membership, member.node))
+        if (!membership_is_leaving(membership, member.node) ||
+            (membership->placement.is_on &&
+             membership_may_vote_in_other_shard(membership, member.node)))
             continue;
         if (member.is_voter && membership_propose_change(membership, 0, RAFT_DEMOTE, &member)) {
             /* The node may stop from now on, even if the node-max-file changes again. */
@@ -131,24 +133,6 @@ static bool update_member(struct membership *membership, uint32_t id)
            membership_propose_change(membership, id, change.kind, &change.member);
 }
 
-/* Demotes or removes a member of another shard. If the member is this node, this node transfers its
- * leadership, and the new leader makes the change. */
-static bool remove_or_demote(struct membership *membership, uint32_t id,
-                             const struct plan_change *change)
-{
-    ASSERT(change->kind == RAFT_DEMOTE || change->kind == RAFT_REMOVE);
-    if (change->member.node != membership->options.identity->node_id)
-        return membership_propose_change(membership, id, change->kind, &change->member);
-    uint64_t successor = shard_transfer_leadership_now(
-        replicas_get(membership->options.replicas, id), membership->now_us, 0);
-    if (successor != 0)
-        log_write(membership->options.log, LOG_LEVEL_NOTICE,
-                  "Shard %u: transferring leadership to node %llu because this node is being "
-                  "removed",
-                  id, (ull)successor);
-    return successor != 0;
-}
-
 /* Removes or demotes a member that shard 0 does not have or has only as a learner. Waits SURPLUS_US
  * first: if shard 0 has the member by then, only this node's copy of shard 0 was out of date. */
 static void remove_surplus_member(struct membership *membership, uint32_t id)
@@ -166,7 +150,7 @@ static void remove_surplus_member(struct membership *membership, uint32_t id)
     ASSERT(membership->now_us >= upkeep->surplus_since_us);
     bool is_certain = membership_exceeds_node_max(membership, change.member.node) ||
                       membership->now_us - upkeep->surplus_since_us > SURPLUS_US;
-    if (is_certain && remove_or_demote(membership, id, &change))
+    if (is_certain && membership_remove_or_demote(membership, id, &change))
         upkeep->surplus_since_us = 0;
 }
 
@@ -201,7 +185,10 @@ static void propose_changes(struct membership *membership)
     REPLICAS_FOR_EACH(options->replicas, id) {
         if (!shard_may_execute(replicas_get(options->replicas, id)))
             continue;
-        if (id > 0) {
+        if (id > 0 && membership->placement.is_on) {
+            if (!update_member(membership, id))
+                moves_step(membership, id);
+        } else if (id > 0) {
             match_members_to_first_shard(membership, id);
         } else if (!scaling_hand_over_if_leaving(membership)) {
             drop_ended_remove_requests(membership);

@@ -32,6 +32,10 @@ enum rpc_kind {
     RPC_TXN = 17,       /* exec/txn/wire.h */
     RPC_CONTACT = 20,   /* raft/health/broken_link.c */
     RPC_SPACE = 21,     /* raft/health/voter_space.c */
+    RPC_DIRECTORY = 22, /* ops/placement/directory.h */
+    RPC_MOVE = 23,      /* ops/placement/placement.c */
+    RPC_VIEW = 24,      /* ops/cut/served_views.h */
+    RPC_LOG = 25,       /* ops/archive/served_readers.c */
 };
 
 /* Identifies a request. Its answer has the same id. */

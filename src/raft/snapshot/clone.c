@@ -21,10 +21,7 @@ static void begin_clone(struct snapshots *snapshots, struct shard *parent, uint3
                      shard_members(parent)->count == 1,
         .begun_us = snapshots->now_us,
     };
-    buf_append(&receiving->members, receiving->meta.members);
-    receiving->meta.members = buf_bytes(&receiving->members);
-    buf_append(&receiving->lineage, receiving->meta.lineage);
-    receiving->meta.lineage = buf_bytes(&receiving->lineage);
+    receiving_copy_position(receiving);
     snapshots->clone_due_us = snapshots->now_us + RETRY_US;
     snapshots->last_cloned = child;
     snapshots->awaits_appends = true;

@@ -82,6 +82,7 @@ struct receiving {
     bool is_complete;     /* the last chunk has arrived */
     bool is_stopped;      /* the stream was closed before its end */
     bool is_clone;        /* the rows come from the local parent (clone.c), and not by a stream */
+    bool is_removal;      /* there are no rows, because the replica is deleted (removal.c) */
     bool campaigns;       /* the shard starts an election as soon as it has the rows */
     bool is_ending;       /* the job that deletes the unused generation was submitted */
     struct store_import import;
@@ -133,6 +134,8 @@ void receiving_handle_open(struct snapshots *snapshots, const struct peers_input
 void receiving_handle_input(struct snapshots *snapshots, const struct peers_input *input);
 void receiving_step(struct snapshots *snapshots, uint32_t shard);
 void receiving_free(struct receiving *receiving);
+/* Lets receiving->meta point to copies of its bytes. */
+void receiving_copy_position(struct receiving *receiving);
 
 /* ---- log_retention.c ---- */
 
@@ -143,3 +146,8 @@ uint64_t retention_choose_entries(struct snapshots *snapshots, uint32_t shard, u
 /* Makes the shard keep the log entries that lagging members need, and those after snapshots that
  * are being sent. */
 void retention_update_log(struct snapshots *snapshots, uint32_t shard);
+
+/* ---- removal.c ---- */
+
+/* The switch of a deletion. REQUIRES: its import is adoptable. */
+void removal_discard_rows(struct snapshots *snapshots, uint32_t id);

@@ -31,6 +31,14 @@ void receiving_free(struct receiving *receiving)
     *receiving = (struct receiving){0};
 }
 
+void receiving_copy_position(struct receiving *receiving)
+{
+    buf_append(&receiving->members, receiving->meta.members);
+    receiving->meta.members = buf_bytes(&receiving->members);
+    buf_append(&receiving->lineage, receiving->meta.lineage);
+    receiving->meta.lineage = buf_bytes(&receiving->lineage);
+}
+
 /* ---- the stream ---- */
 
 /* Decodes the first message of a stream. Every field is checked before the store or the Raft core
@@ -52,10 +60,9 @@ static bool decode_first_message(struct bytes payload, struct receiving *receivi
         !lineage_is_valid(lineage) || !members_decode(fields.rest, &members) ||
         !members_have_voter(&members)) /* the Raft core asserts this, so it is checked here (L11) */
         return false;
-    buf_append(&receiving->members, fields.rest);
-    receiving->meta.members = buf_bytes(&receiving->members);
-    buf_append(&receiving->lineage, lineage);
-    receiving->meta.lineage = buf_bytes(&receiving->lineage);
+    receiving->meta.members = fields.rest;
+    receiving->meta.lineage = lineage;
+    receiving_copy_position(receiving);
     return true;
 }
 
@@ -265,6 +272,10 @@ static void switch_to_new_rows(struct snapshots *snapshots, uint32_t id,
     ASSERT(receiving->state == RECEIVING_PUBLISHED && shard_is_frozen(shard));
     if (!shard_import_is_adoptable(shard, &receiving->import))
         return;
+    if (receiving->is_removal) {
+        removal_discard_rows(snapshots, id);
+        return;
+    }
     if (!shard_report_snapshot_installed(shard, &receiving->meta)) {
         shard_set_frozen(shard, false);
         abort_receiving(snapshots, id, receiving,

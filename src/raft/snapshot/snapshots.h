@@ -81,6 +81,10 @@ void snapshots_step(struct snapshots *snapshots, uint64_t now_us,
  * receiver needs. */
 bool snapshots_need_flush(const struct snapshots *snapshots, uint32_t shard);
 
+/* Begins to delete the rows and the log of a shard, unless this has begun, or the shard is
+ * receiving a snapshot. REQUIRES: shard_has_surplus_replica. */
+void snapshots_delete_replica(struct snapshots *snapshots, uint32_t id);
+
 struct snapshots_counts {
     uint32_t sending, receiving; /* transfers in progress */
     uint64_t sent, received, aborted;

@@ -466,8 +466,8 @@ static void end_applied_requests(struct origin *origin, struct origin_shard *sha
 void origin_apply_entry(struct origin *origin, uint32_t shard_id, uint64_t index, struct bytes rows)
 {
     struct origin_shard *shard = &origin->shards[shard_id];
-    ASSERT(index > shard->applied);
-    shard->applied = index;
+    if (index > shard->applied) /* The leader of a remote shard may have reported it before. */
+        shard->applied = index;
     shard->applied_us = origin->now_us;
     struct effect effect;
     while (shard->log_readers > 0 && effect_next_row(&rows, &effect)) {
@@ -483,7 +483,6 @@ void origin_handle_snapshot(struct origin *origin, uint32_t shard_id, uint64_t i
 {
     ASSERT(shard_id < origin->options.shard_count);
     struct origin_shard *shard = &origin->shards[shard_id];
-    ASSERT(index >= shard->applied);
     shard->applied = index;
 }
 

@@ -13,8 +13,9 @@ from options import MODES, OPTIONS
 
 TIERS = ("first", "full", "soak")
 FULL_FOLDERS = ("faults", "clients", "models")  # The others are in the first tier.
-CLIENT_MODES = {"protocol": {"direct": "first", "follower": "full", "shards": "full"},
-                "clients": {"direct": "first", "follower": "soak", "shards": "full"}}
+CLIENT_MODES = {
+    "protocol": {"direct": "first", "follower": "full", "shards": "full", "remote": "soak"},
+    "clients": {"direct": "first", "follower": "soak", "shards": "full", "remote": "soak"}}
 CLIENT_FOLDERS = tuple(CLIENT_MODES)
 SHARED_SERVER = "server"
 GIGABYTES_SECONDS = 3600
@@ -34,6 +35,8 @@ def modes_of(node):
     if modes.get("follower") == modes.get("shards") == "full" and \
             not node.get_closest_marker("one_shard"):
         modes["follower"] = "soak"  # The mode `shards` goes through a follower, too.
+    if not modes.get("shards"):
+        modes["remote"] = None
     return {mode: tier for mode, tier in modes.items() if tier}
 
 

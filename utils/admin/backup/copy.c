@@ -7,7 +7,7 @@
 
 #include "base/codec/cluster_id.h"
 #include "base/util/mutants.h"
-#include "ops/cut/cut.h"
+#include "ops/backup/frame.h"
 
 /* --follow writes up to one file per interval. A new base limits the size of a directory. */
 enum { LOG_FILES_MAX = 100 * 1000 };
@@ -309,7 +309,7 @@ static enum copy_result copy_despite_splits(struct copy *copy, bool continues, s
     do
         result = copy_from_node(copy, continues, error);
     while (result == COPY_AWAY && error->size > 0 &&
-           memmem(error->data, error->size, CUT_SPLIT_TEXT, strlen(CUT_SPLIT_TEXT)) != NULL);
+           memmem(error->data, error->size, BACKUP_SPLIT_TEXT, strlen(BACKUP_SPLIT_TEXT)) != NULL);
     return result;
 }
 

@@ -1,0 +1,213 @@
+"""After RAFT GROW, a cluster splits its shards, and places three replicas of each on its nodes."""
+
+import concurrent.futures
+import contextlib
+import os
+import pathlib
+import random
+
+import pytest
+
+from admin import admin, url
+from all_types import Writing, same_data
+from cluster import Cluster
+from growth import (SECONDS, check, check_counts, check_invalidations, fill, holders, read_changes,
+                    wait_until_placed, working)
+from observing import wait_for_finding
+from quoin import Server, same, wait_for
+from references import newest
+from replica import catch_up, follow, wait_for_link
+from resp import Error
+from sqs import SqsCluster
+
+
+def grow(cluster):
+    same(cluster.on_leader("RAFT", "GROW"), b"OK")
+    wait_until_placed(cluster)
+
+
+def remove(cluster, number):
+    same(cluster.client(1)("RAFT", "REMOVE", number), b"OK")
+    wait_for(lambda: number not in cluster.members(1), SECONDS, f"the removal of node {number}")
+    cluster.stop(number)
+    wait_until_placed(cluster)
+
+
+def shards_on_disk(server):
+    return {int(path.parent.name[6:]) for path in pathlib.Path(server.data).glob("shard-*/gen-*")}
+
+
+@contextlib.contextmanager
+def with_empty_node(kind=Cluster, **directives):
+    """Node 4 has only shard 0."""
+    with kind(4, start=False, **directives) as cluster:
+        cluster[4].directives["holds-shards"] = "no"
+        cluster.start_all()
+        yield cluster
+
+
+@pytest.mark.first
+def test_a_new_node_gets_its_share_and_a_removed_one_is_drained_while_clients_notice_nothing():
+    with Cluster(3, count=4) as cluster:
+        fill(cluster.client(1))
+        grow(cluster)
+        check(cluster.client(2))
+        with working([cluster.client(1), cluster.client(3)]) as wait_for_progress:
+            cluster.add(4, [1, 2, 3])
+            wait_until_placed(cluster)
+            placed = holders(cluster)
+            same(len(placed), 1 + 4 * 4)
+            for number in (1, 2, 3, 4):
+                own = {shard for shard, nodes in enumerate(placed) if number in nodes}
+                same(len(own), 1 + 12)
+                wait_for(lambda: shards_on_disk(cluster[number]) == own, what="the deletions")
+            with working([cluster.client(4)], name="new") as wait_for_new_node:
+                remove(cluster, 2)
+                wait_for_new_node()
+            wait_for_progress()
+        same(holders(cluster), [{1, 3, 4}] * 17)
+        check_counts(cluster.client(4))
+
+
+def test_a_node_without_shards_serves_queues_backups_replicas_and_caches_while_they_move():
+    with contextlib.ExitStack() as stack:
+        cluster = stack.enter_context(with_empty_node(SqsCluster, paged_value_min="16kb"))
+        redis = stack.enter_context(newest().server())
+        pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor(1))
+        dest = os.path.join(cluster.directory, "backup")
+        client, sqs = cluster.client(4), cluster.sqs(4)
+        same(client("SADD", "paged", *range(10 ** 9, 10 ** 9 + 50000), "x"), 50001)
+        same(client("SET", "large", os.urandom(3 << 20)), b"OK")
+        grow(cluster)
+        wait_for(lambda: shards_on_disk(cluster[4]) == {0}, what="the deletions")
+        queue = sqs("CreateQueue", QueueName="queue")["QueueUrl"]
+        cache, cached = cluster.client(4), [b"cached:%d" % at for at in range(32)]
+        cache.pipeline(("HELLO", 3), ("CLIENT", "TRACKING", "ON"), ("MGET", *cached))
+        follow(redis, cluster.port(4))
+        wait_for_link(redis)
+        admin("backup", "-u", url(cluster[4]), dest, code=0)
+        position, _ = client("CHANGES", "NOW")
+        live = pool.submit(read_changes, cluster.client(4), position, b"last")
+        with Writing(lambda: [cluster.port(number) for number in (1, 2, 3, 4)]) as writing:
+            # All replicas of node 1 move to node 4, and back.
+            for at, (giver, taker) in enumerate([(1, 4), (4, 1)]):
+                same(cluster.client(taker)("CONFIG", "SET", "holds-shards", "yes"), b"OK")
+                same(cluster.client(giver)("CONFIG", "SET", "holds-shards", "no"), b"OK")
+                sqs("SendMessage", QueueUrl=queue, MessageBody=str(at))
+                wait_for(lambda: check_invalidations(cache, client, cached) or
+                         shards_on_disk(cluster[giver]) == {0}, SECONDS, "the moves")
+                writing.wait_for_more(30)
+        same(client("SET", "last", "v"), b"OK")
+        same(sorted(message["Body"] for message in
+                    sqs("ReceiveMessage", QueueUrl=queue, MaxNumberOfMessages=10)["Messages"]),
+             ["0", "1"])
+        # Node 1 has had neither the first entries nor the last ones in its own log.
+        for number in (1, 2):
+            assert read_changes(cluster.client(number), position, b"last") == live.result(SECONDS)
+        catch_up(client, redis.client())
+        same_data(client, redis.client())
+        admin("backup", "-u", url(cluster[4]), dest, code=0)
+        with Server(start=False) as restored:
+            admin("restore", dest, "--dir", restored.data, code=0)
+            same_data(client, restored.start().client())
+
+
+def test_a_node_without_shards_follows_a_master_and_saves_all_data():
+    with with_empty_node() as cluster, newest().server() as redis:
+        grow(cluster)
+        client = cluster.client(4)
+        with Writing(lambda: [redis.port]) as writing:
+            writing.wait_for_more(200)
+            same(client("REPLICAOF", "127.0.0.1", redis.port), b"OK")
+            writing.wait_for_more(200)
+        redis.client()("SET", "last", "v")
+        wait_for(lambda: client("GET", "last") == b"v", SECONDS, "the import")
+        same(client("REPLICAOF", "NO", "ONE"), b"OK")
+        same_data(client, redis.client())
+        same(client("SAVE"), b"OK")
+        with Server(start=False) as loaded:
+            os.link(os.path.join(cluster[4].data, "dump.rdb"), os.path.join(loaded.data, "dump.rdb"))
+            same_data(loaded.start().client(), redis.client())
+
+
+def test_replicas_are_spread_over_zones_and_the_last_node_of_a_zone_stays():
+    with Cluster(5, start=False) as cluster:
+        zones = dict(zip(range(1, 6), "aabbc"))
+        for number, zone in zones.items():
+            cluster[number].directives["zone"] = zone
+        cluster.start_all()
+        grow(cluster)
+        for nodes in holders(cluster)[1:]:
+            same(sorted(zones[number] for number in nodes), ["a", "b", "c"])
+        assert b"last one of its zone" in cluster.client(1)("RAFT", "REMOVE", 5)
+        remove(cluster, 2)
+        remove(cluster, 3)
+        assert b"fewer than 3 nodes" in cluster.client(1)("RAFT", "REMOVE", 4)
+
+
+def test_a_dead_node_is_replaced_after_a_delay_and_a_node_with_a_new_disk_rejoins():
+    with Cluster(4) as cluster:
+        fill(cluster.client(1))
+        grow(cluster)
+        before = holders(cluster)
+        cluster.kill(4)
+        wait_for_finding(cluster[1], "no-fault-tolerance", None)
+        check(cluster.client(1))
+        same(holders(cluster), before)
+        same(cluster.on_leader("CONFIG", "SET", "node-dead-after", 1), b"OK")
+        wait_for(lambda: holders(cluster)[1:] == [{1, 2, 3}] * 16, SECONDS, "the replacement")
+        cluster.start(4)
+        cluster.kill(3)
+        cluster.make(3, [1, 2, 3, 4]).start(wait=False)
+        cluster.wait_for_answers(3)
+        wait_for(lambda: len(shards_on_disk(cluster[3])) == 13, SECONDS, "the share of node 3")
+        wait_until_placed(cluster)
+        for number in (3, 4):
+            check(cluster.client(number))
+
+
+def test_a_hash_tag_that_fills_a_shard_is_reported():
+    with Server(shard_size_max="1mb") as server:
+        client = server.client()
+        assert b"3 or 5" in client("RAFT", "GROW", 4)
+        client.pipeline(*[("SET", f"{{tag}}{at}", os.urandom(10000)) for at in range(150)])
+        same(client("RAFT", "GROW"), b"OK")
+        wait_for_finding(server, "placement-blocked", None)
+        assert "slot 8338 fills" in server.info("raft")["placement_obstacle"]
+        same(client("DBSIZE"), 150)
+    with Server(memory_only="yes") as server:
+        assert isinstance(server.client()("RAFT", "GROW"), Error)
+
+
+def test_no_acknowledged_write_is_lost_when_nodes_are_killed_while_the_cluster_grows():
+    with Cluster(3, count=5) as cluster:
+        fill(cluster.client(1))
+        same(cluster.on_leader("RAFT", "GROW"), b"OK")
+        acknowledged = {}
+
+        def write_and_kill():
+            number = random.choice(cluster.running())
+            client = cluster.client(number)
+            for _ in range(20):
+                key = b"written:%d" % len(acknowledged)
+                if client("SET", key, key) == b"OK":
+                    acknowledged[key] = key
+            cluster.restart(number)
+
+        for number in (4, 5):
+            write_and_kill()
+            cluster.add(number, list(range(1, number)))
+            for _ in range(4):
+                write_and_kill()
+        wait_until_placed(cluster)
+        for number in cluster.running():
+            cluster.kill(number)
+        cluster.start_all()
+        wait_until_placed(cluster)
+        client = cluster.client(5)
+        same(client("MGET", *acknowledged), list(acknowledged))
+        client("DEL", *client("KEYS", "written:*"))
+        check(client)
+        for number, server in cluster.servers.items():
+            own = {shard for shard, nodes in enumerate(holders(cluster)) if number in nodes}
+            wait_for(lambda: shards_on_disk(server) == own, what="the deletions")
