@@ -1,6 +1,7 @@
 #include "exec/remote.h"
 
 #include "base/codec/fields.h"
+#include "base/codec/txn_history.h"
 #include "data/keyspace/catalog.h"
 #include "exec/replica/txn_positions.h"
 #include "exec/state/loan.h"
@@ -60,4 +61,19 @@ bool exec_report_remote_gap(struct exec *exec, uint32_t shard)
     advance_to(es, index, bytes_of(NULL, 0));
     events_report_any_change(exec, shard, index);
     return true;
+}
+
+bool exec_awaits_remote_parts(const struct exec *exec, uint32_t shard, struct bytes rows)
+{
+    for (struct txn_change change; txn_change_next(&rows, &change);) {
+        if (change.kind != TXN_DECISION_MADE && change.kind != TXN_PARTICIPANT_COMMITTED)
+            continue;
+        for (struct txn_position at; txn_position_next(&change.positions, &at);) {
+            if (at.shard != shard && at.shard < exec->shard_count &&
+                shard_is_remote(exec->shards[at.shard].shard) &&
+                at.index > events_reported_index(exec, at.shard))
+                return true;
+        }
+    }
+    return false;
 }

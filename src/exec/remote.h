@@ -18,3 +18,6 @@ MUST_USE bool exec_receive_summary(struct exec *exec, uint32_t shard, struct byt
  * afterwards. */
 void exec_report_remote_entry(struct exec *exec, uint32_t shard, uint64_t index, struct bytes rows);
 bool exec_report_remote_gap(struct exec *exec, uint32_t shard);
+/* Returns whether the rows end a transaction whose other parts in remote shards are not reported
+ * yet. If they were reported now, all caches would be dropped (exec/replica/txn_positions.h). */
+bool exec_awaits_remote_parts(const struct exec *exec, uint32_t shard, struct bytes rows);

@@ -5,6 +5,7 @@ import contextlib
 import os
 import pathlib
 import random
+import shutil
 
 import pytest
 
@@ -108,7 +109,7 @@ def test_a_node_without_shards_serves_queues_backups_replicas_and_caches_while_t
         same_data(client, redis.client())
         admin("backup", "-u", url(cluster[4]), dest, code=0)
         with Server(start=False) as restored:
-            admin("restore", dest, "--dir", restored.data, code=0)
+            admin("restore", dest, "--dir", restored.data, "--shards", 1, code=0)
             same_data(client, restored.start().client())
 
 
@@ -124,9 +125,11 @@ def test_a_node_without_shards_follows_a_master_and_saves_all_data():
         wait_for(lambda: client("GET", "last") == b"v", SECONDS, "the import")
         same(client("REPLICAOF", "NO", "ONE"), b"OK")
         same_data(client, redis.client())
-        same(client("SAVE"), b"OK")
+        same(client("BGSAVE"), b"Background saving started")
+        wait_for(lambda: cluster[4].info("persistence")["rdb_bgsave_in_progress"] == "0")
         with Server(start=False) as loaded:
-            os.link(os.path.join(cluster[4].data, "dump.rdb"), os.path.join(loaded.data, "dump.rdb"))
+            os.makedirs(loaded.data)
+            shutil.copy(os.path.join(cluster[4].data, "dump.rdb"), loaded.data)
             same_data(loaded.start().client(), redis.client())
 
 

@@ -46,7 +46,7 @@ def check(client):
 
 def read_changes(client, position, last_key):
     found = []
-    while not found or found[-1][2][1] != last_key:
+    while not found or found[-1][2][1:2] != [last_key]:
         reply = client("CHANGES", position, "BLOCK", 0)
         assert not isinstance(reply, Error), reply
         position, changes = reply

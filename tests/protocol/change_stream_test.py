@@ -36,6 +36,7 @@ def read(client, position, *options):
         found += changes
 
 
+@pytest.mark.modes(remote=None)  # A reply may end where one leader is slower than the others.
 def test_changes_after_a_position_are_returned_once_in_both_protocols(r, r3):
     ask(r, "SET before 1", "OK")
     start = now(r)

@@ -18,6 +18,7 @@ def persistence(r):
 
 
 @pytest.mark.quoin_only
+@pytest.mark.modes(remote=None)  # It has one more shard than the directive.
 def test_each_change_of_a_key_counts_once():
     with Server(flush_age_ms=600000) as server, server.client() as client:
         for request, changes in (("SET a 1", 1), ("SET a 2 EX 100", 1), ("MSET b 1 c 2", 2),
@@ -57,6 +58,7 @@ def test_a_script_can_wait_for_a_save_in_the_background(r):
 
 
 @pytest.mark.quoin_only
+@pytest.mark.modes(remote=None)  # Its split counts as a change.
 def test_lastsave_changes_only_with_a_new_file():
     with Server(flush_age_ms=1) as server, server.client() as r:
         first = r("LASTSAVE")

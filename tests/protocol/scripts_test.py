@@ -413,6 +413,7 @@ def test_scripts_find_keys_that_are_not_in_memory(r):
 FIRST = "k2"  # of shard 0, which a script without keys holds
 
 
+@pytest.mark.modes(remote=None)  # FIRST is not in shard 0 there.
 def test_an_endless_script_is_reported_and_killed():
     with Server(busy_reply_threshold=200) as server, server.client() as r, \
             server.client() as other, server.client() as waiting:
@@ -458,6 +459,7 @@ ENDLESS = ["return ('a'):rep(3000):find('.-.-.-.-b')",
 
 
 @pytest.mark.quoin_only
+@pytest.mark.modes(remote=None)  # FIRST is not in shard 0 there.
 def test_a_script_is_killed_inside_of_library_functions_and_error_handlers():
     with Server(busy_reply_threshold=20) as server, server.client() as r, server.client() as other:
         for script in ENDLESS:

@@ -116,7 +116,8 @@ static bool has_lost_rows(const struct cluster_state *cluster)
 static bool read_changes(struct changes_wait *wait)
 {
     wait->progress = archive_progress(wait->cluster->archive);
-    wait->work = 0;
+    if (wait->count == 0)
+        wait->work = 0;
     while (wait->count < (uint64_t)wait->count_max && wait->work < WORK_MAX &&
            wait->error == NULL) {
         struct archive_step step;
@@ -125,7 +126,9 @@ static bool read_changes(struct changes_wait *wait)
             wait->error = NO_ROWS;
             break;
         }
-        if (status == ARCHIVE_LOADING || status == ARCHIVE_END)
+        if (status == ARCHIVE_LOADING)
+            return false;
+        if (status == ARCHIVE_END)
             return wait->count > 0 || (!wait->blocks && !archive_stream_is_delayed(wait->stream));
         if (status != ARCHIVE_OK) {
             wait->error = wait->count > 0 ? NULL : status == ARCHIVE_GAP ? GAP : LOST;

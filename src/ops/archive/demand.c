@@ -362,6 +362,7 @@ void archive_set_summary(struct archive *archive, uint32_t shard, struct archive
     if (!shard_is_remote(as->shard))
         return;
     as->seen.on_since_us = summary.on_since_us;
-    as->seen.changed_us = summary.changed_us;
+    if (summary.changed_us > as->seen.changed_us)
+        as->seen.changed_us = summary.changed_us;
     archive->progress++;
 }

@@ -151,6 +151,15 @@ static struct entry *read_entry(const struct remote_reader *reader, struct field
     return entry;
 }
 
+/* A stream must not wait for the announcement of an entry that it has. */
+static void note_change(const struct remote_reader *reader, const struct entry *entry)
+{
+    struct archive_seen *seen = &reader->archive->shards[reader->shard].seen;
+    if ((reader->flags & REMOTE_BY_TIME) != 0 && archive_entry_has_changes(entry) &&
+        entry_stamp_us(entry) > seen->changed_us)
+        seen->changed_us = entry_stamp_us(entry);
+}
+
 /* Returns false if the answer is malformed. The entries before the fault are kept. */
 static bool read_answer(struct remote_reader *reader, struct bytes answer)
 {
@@ -169,6 +178,7 @@ static bool read_answer(struct remote_reader *reader, struct bytes answer)
             return false;
         archive_push_entry(&reader->entries, entry);
         after = position_of(reader, entry);
+        note_change(reader, entry);
     }
     return true;
 }

@@ -7,11 +7,14 @@
 #include "ops/placement/placement.h"
 #include "raft/group/remote.h"
 
+enum { PARTS_WAIT_US = 300 * 1000 };
+
 struct changed_keys {
     const struct placement_options *options;
-    bool is_on;
+    bool is_on, is_waiting;
     uint64_t progress; /* of the archive */
     struct archive_reader *readers[SHARD_SET_MAX];
+    uint64_t due_us[SHARD_SET_MAX]; /* see must_wait; 0: the next entry does not wait */
 };
 
 struct changed_keys *changed_keys_new(const struct placement_options *options)
@@ -34,42 +37,70 @@ void changed_keys_free(struct changed_keys *changed)
     mem_free(changed);
 }
 
-static void read_entries(struct changed_keys *changed, uint32_t id)
+/* The logs of the shards arrive independently. So the end of a transaction waits a little for its
+ * other parts, which are earlier entries (L15). */
+static bool must_wait(struct changed_keys *changed, uint32_t id, struct bytes rows)
+{
+    uint64_t now_us = changed->options->now->boot_us, *due_us = &changed->due_us[id];
+    if (!exec_awaits_remote_parts(changed->options->exec, id, rows))
+        *due_us = 0;
+    else if (*due_us == 0)
+        *due_us = now_us + PARTS_WAIT_US;
+    changed->is_waiting |= now_us < *due_us;
+    return now_us < *due_us;
+}
+
+/* Returns whether an entry was reported or skipped. */
+static bool read_entries(struct changed_keys *changed, uint32_t id)
 {
     struct exec *exec = changed->options->exec;
+    uint64_t before = events_reported_index(exec, id);
     struct entry *entry;
     enum archive_status status;
     if (changed->readers[id] == NULL)
-        changed->readers[id] = archive_reader_of_changed_keys(changed->options->archive, id,
-                                                              events_reported_index(exec, id));
+        changed->readers[id] =
+            archive_reader_of_changed_keys(changed->options->archive, id, before);
     while ((status = archive_reader_peek(changed->readers[id], &entry)) == ARCHIVE_OK) {
-        exec_report_remote_entry(exec, id, entry->index,
-                                 entry->kind == ENTRY_ROWS ? entry_rows(entry) : bytes_of(NULL, 0));
+        struct bytes rows = entry->kind == ENTRY_ROWS ? entry_rows(entry) : bytes_of(NULL, 0);
+        if (must_wait(changed, id, rows))
+            break;
+        exec_report_remote_entry(exec, id, entry->index, rows);
         archive_reader_advance(changed->readers[id]);
     }
     /* The next announcement may be needed to pass the gap. */
     if (status == ARCHIVE_GAP && exec_report_remote_gap(exec, id)) {
         end_reader(changed, id);
-        read_entries(changed, id);
+        (void)read_entries(changed, id);
     }
+    return events_reported_index(exec, id) > before;
+}
+
+/* Returns whether a waiting entry may be ready now. */
+static bool read_all_shards(struct changed_keys *changed)
+{
+    const struct placement_options *options = changed->options;
+    bool has_reported = false;
+    changed->is_waiting = false;
+    REPLICAS_FOR_EACH(options->replicas, id) {
+        const struct shard *shard = replicas_get(options->replicas, id);
+        if (!changed->is_on || !shard_is_remote(shard))
+            end_reader(changed, id);
+        else if (events_reported_index(options->exec, id) > 0 || shard_announcer(shard) != 0)
+            has_reported |= read_entries(changed, id);
+    }
+    return has_reported && changed->is_waiting;
 }
 
 void changed_keys_continue(struct changed_keys *changed)
 {
-    const struct placement_options *options = changed->options;
-    bool is_on = options->exec->tracks_changes;
-    if (is_on == changed->is_on &&
-        (!is_on || changed->progress == archive_progress(options->archive)))
-        return;
+    uint64_t progress = archive_progress(changed->options->archive);
+    bool is_on = changed->options->exec->tracks_changes;
+    bool has_work =
+        is_on != changed->is_on || changed->is_waiting || (is_on && changed->progress != progress);
     changed->is_on = is_on;
-    changed->progress = archive_progress(options->archive);
-    REPLICAS_FOR_EACH(options->replicas, id) {
-        const struct shard *shard = replicas_get(options->replicas, id);
-        if (!is_on || !shard_is_remote(shard))
-            end_reader(changed, id);
-        else if (events_reported_index(options->exec, id) > 0 || shard_announcer(shard) != 0)
-            read_entries(changed, id);
-    }
+    changed->progress = progress;
+    while (has_work)
+        has_work = read_all_shards(changed);
 }
 
 void changed_keys_begin(struct changed_keys *changed)
