@@ -9,7 +9,7 @@ enum {
     OWN = 64,
     PER_IO_THREAD = 2, /* the event poll and the eventfd of a thread of io-threads */
     PER_SHARD = 8, /* files for LevelDB's lock, logs, manifest and a table that is being written */
-    PER_CLUSTER = 256, /* files for four links to each of 32 nodes, and for handshakes */
+    PER_CLUSTER = 320, /* files for four links to each of 64 nodes, and for handshakes */
     TABLES_MAX = NODE_OPEN_FILES_SUM,
     TABLES_SHARE = 5,      /* LevelDB keeps at most a fifth of the limit open for reading tables */
     BLOB_FILES_MAX = 2048, /* for all shards together (fsm/blob/kv_values.h) */

@@ -25,12 +25,17 @@ enum {
 
 /* ---- memory and disk ---- */
 
+uint32_t limits_count_replicas(const struct limits *limits)
+{
+    return limits->replicas->shard_count - limits->remote_count;
+}
+
 /* Returns the part of a configured flush limit that applies to one shard. The limit is meant for
  * all shards together. With one shard, the part is the whole limit. With many shards, the parts add
  * up to at most four times the limit. */
 static uint64_t flush_limit_of_shard(const struct limits *limits, uint64_t all, uint64_t min)
 {
-    uint64_t share = all * 4 / (limits->replicas->shard_count + 3);
+    uint64_t share = all * 4 / (limits_count_replicas(limits) + 3);
     return share > min ? share : min;
 }
 
@@ -58,9 +63,9 @@ static uint64_t max(uint64_t a, uint64_t b)
  * their wait. With many shards, a flush may have more rows than the shard's part of the limit. */
 static uint64_t backlog_max_of(const struct limits *limits)
 {
-    uint64_t flushes = limits->flush_bytes * BACKLOG_FLUSHES / limits->replicas->shard_count;
-    uint64_t part = limits->memory_max / BACKLOG_SHARE / limits->replicas->shard_count;
-    uint64_t disk_part = limits->disk_size / BACKLOG_DISK_SHARE / limits->replicas->shard_count;
+    uint64_t flushes = limits->flush_bytes * BACKLOG_FLUSHES / limits_count_replicas(limits);
+    uint64_t part = limits->memory_max / BACKLOG_SHARE / limits_count_replicas(limits);
+    uint64_t disk_part = limits->disk_size / BACKLOG_DISK_SHARE / limits_count_replicas(limits);
     part = limits->disk_size != 0 && disk_part < part ? disk_part : part;
     uint64_t flush = limits->shard_flush_bytes, least = max(part, 2 * flush);
     return max(max(flushes, flush + flush / 2), least < BACKLOG_MIN ? least : BACKLOG_MIN);

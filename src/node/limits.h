@@ -10,6 +10,7 @@
 
 /* All sizes are in bytes. */
 struct limits {
+    uint32_t remote_count; /* shards that get no part, because this node lacks them; not shard 0 */
     const struct config *config;
     const struct replicas *replicas;
     uint64_t disk_size; /* 0: unknown */
@@ -30,6 +31,7 @@ void limits_init(struct limits *limits, const struct config *config,
                  const struct replicas *replicas, uint64_t disk_size);
 /* To be called after the configuration or the number of shards has changed. */
 void limits_update(struct limits *limits);
+uint32_t limits_count_replicas(const struct limits *limits); /* among which they are divided */
 
 /* Returns the sizes and the age at which a shard flushes. data_size: bytes of all shards. */
 struct fsm_flush_policy limits_for_flush(const struct limits *limits, uint64_t data_size);

@@ -25,6 +25,10 @@ static void add_shard(struct node *node, struct shard *shard)
     exec_add_shard(node->exec, id);
     archive_add_shard(node->archive, id);
     cuts_handle_split(node->cuts);
+}
+
+static void update_limits(struct node *node)
+{
     node_divide_limits(node);
     exec_set_limits(node->exec, limits_for_exec(&node->limits, node->options.long_work_min));
 }
@@ -55,6 +59,7 @@ static void grow_to_table(struct node *node, const struct slot_table *table)
     slot_map_set_table(&node->slot_map, table);
     for (uint32_t id = first; id < table->shard_count; id++)
         add_shard(node, children[id]);
+    update_limits(node);
     server_update_shards(node->server);
     log_write(node->log, LOG_LEVEL_NOTICE, "A shard has split; the cluster has %u shards",
               table->shard_count);
@@ -74,6 +79,10 @@ void node_follow_splits(struct node *node)
     }
     if (placement_slot_table(node->placement)->shard_count > node->replicas.shard_count)
         grow_to_table(node, placement_slot_table(node->placement));
+    if (placement_remote_count(node->placement) != node->limits.remote_count) {
+        node->limits.remote_count = placement_remote_count(node->placement);
+        update_limits(node);
+    }
 }
 
 bool node_restore_slot_table(struct node *node, struct buf *error)
@@ -99,7 +108,7 @@ bool node_restore_slot_table(struct node *node, struct buf *error)
 
 void node_divide_limits(struct node *node)
 {
-    uint32_t count = node->replicas.shard_count;
+    uint32_t count = limits_count_replicas(&node->limits);
     limits_update(&node->limits);
     node->replicas.backlog_excess_max = node->limits.backlog_excess_max;
     REPLICAS_FOR_EACH(&node->replicas, id) {

@@ -8,6 +8,7 @@
 #include "exec/task/poison.h"
 #include "exec/turn.h"
 #include "node/internal.h"
+#include "raft/group/split.h"
 
 enum {
     WAIT_MAX_US = 100000,
@@ -221,7 +222,8 @@ static void flush_shards(struct node *node)
             (is_long && (id == pinning || wal_pinned_bytes(node->wal, id) > wal_max)) ||
             admin_needs_flush(node->admin, id) || cuts_need_flush(node->cuts, id) ||
             snapshots_need_flush(node->snapshots, id) || exec_disk_needs_flush(node->exec, id) ||
-            shard_log_is_full(node_shard(node, id));
+            shard_log_is_full(node_shard(node, id)) ||
+            shard_split_needs_flush(node_shard(node, id));
         policy.lacks_room = health_lacks_flush_space(node->health, id);
         shard_flush(node_shard(node, id), &policy, node->now.boot_us / 1000, node->workers.store);
     }

@@ -5,17 +5,18 @@ import contextlib
 import os
 import pathlib
 import random
+import re
 import shutil
 
 import pytest
 
-from admin import admin, url
+from admin import admin, admin_json, killed_at, url
 from all_types import Writing, same_data
 from cluster import Cluster
 from growth import (SECONDS, check, check_counts, check_invalidations, fill, holders, read_changes,
                     wait_until_placed, working)
 from observing import wait_for_finding
-from quoin import Server, same, wait_for
+from quoin import Server, same, shard_of, wait_for
 from references import newest
 from replica import catch_up, follow, wait_for_link
 from resp import Error
@@ -62,6 +63,9 @@ def test_a_new_node_gets_its_share_and_a_removed_one_is_drained_while_clients_no
                 own = {shard for shard, nodes in enumerate(placed) if number in nodes}
                 same(len(own), 1 + 12)
                 wait_for(lambda: shards_on_disk(cluster[number]) == own, what="the deletions")
+            status = admin("status", "-u", url(cluster[1])).stdout
+            same([set(map(int, re.findall(r"\d+", nodes))) for nodes in
+                  re.findall(r"shard \d+ is on nodes (.*)", status)], placed[1:])
             with working([cluster.client(4)], name="new") as wait_for_new_node:
                 remove(cluster, 2)
                 wait_for_new_node()
@@ -214,3 +218,42 @@ def test_no_acknowledged_write_is_lost_when_nodes_are_killed_while_the_cluster_g
         for number, server in cluster.servers.items():
             own = {shard for shard, nodes in enumerate(holders(cluster)) if number in nodes}
             wait_for(lambda: shards_on_disk(server) == own, what="the deletions")
+
+
+def test_a_recovery_joins_the_shards_of_several_directories_or_names_the_missing_slots():
+    with Cluster(5) as cluster, Server() as stranger:
+        fill(cluster.client(1))
+        grow(cluster)
+        cluster.kill(1)  # Its copies miss the next writes.
+        late = [b"late:%d" % at for at in range(200)]
+        same(cluster.client(2)("MSET", *[word for key in late for word in (key, key)]), b"OK")
+        for number in (2, 3, 4, 5):
+            cluster.kill(number)
+        stranger.stop()
+        own, *others = (cluster[number].data for number in range(1, 5))
+        assert "--with adds" in admin("recover", "--dir", own, code=1).stderr
+        assert "different clusters" in admin("recover", "--dir", own, "--with", stranger.data,
+                                             code=1).stderr
+        step = 1
+        while killed_at(step, "recover", "--dir", own, "--with", ",".join(others), "--force"):
+            step = 2 * step + 13
+        with Server(start=False, dir=own) as alone:
+            client = alone.start().client()
+            same(client("MGET", *late), late)
+            client("DEL", *late)
+            check(client)
+            keys = client("KEYS", "*")
+
+        partial = ("recover", "--dir", cluster[5].data, "--accept-missing")
+        lost = re.findall(r"slots (\d+)-(\d+) are lost", admin(*partial, code=3).stdout)
+        shards = admin_json(*partial, "--force")["shards"]
+        same(len(lost), sum(not shard["from"] for shard in shards))
+        kept = [key for key in keys
+                if not any(int(first) <= shard_of(key, 16384) <= int(last) for first, last in lost)]
+        assert 0 < len(kept) < len(keys)
+        with Server(start=False, dir=cluster[5].data, node=5) as alone:
+            client = alone.start().client()
+            same(sorted(key for key in client("KEYS", "*") if key not in late), sorted(kept))
+            client("FLUSHALL")
+            fill(client)
+            same(client("EXISTS", *keys), len(keys) - (b"counted" in kept))

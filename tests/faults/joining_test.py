@@ -390,7 +390,7 @@ def test_a_node_with_another_secret_or_other_shards_does_not_join_and_logs_why()
 @pytest.mark.parametrize("directives, text", [
     ({"node": 0}, "join: needs the directive node"),
     ({"cluster_secret": ""}, "join: needs a cluster-secret"),
-    ({"join": "1=127.0.0.1:1"}, "expected up to 9 of host:port"),
+    ({"join": "1=127.0.0.1:1"}, "expected up to 64 of host:port"),
     ({"join": "192.0.2.1:1"}, "set bind or cluster-announce-ip"),
 ], ids=["number", "secret", "syntax", "address"])
 def test_a_start_that_could_never_join_is_refused(directives, text):

@@ -5,10 +5,8 @@ import contextlib
 import itertools
 import os
 import pathlib
-import random
 import shutil
 import subprocess
-import threading
 
 import pytest
 
@@ -16,7 +14,7 @@ from admin import ADMIN, admin, admin_json, killed_at, url
 from all_types import Writing, same_data
 from cluster import BROKEN, Cluster
 from following import FakeMaster, full_sync
-from growth import (SECONDS, check, check_counts, check_invalidations, fill, read_changes, working)
+from growth import SECONDS, check, check_counts, check_invalidations, fill, read_changes, working
 from quoin import Server, die_with_parent, parse_info, same, wait_for
 from references import newest
 from replica import catch_up, follow, wait_for_link
@@ -242,3 +240,16 @@ def test_no_acknowledged_write_is_lost_when_nodes_are_killed_during_splits(nodes
             wait_for(lambda: shard_count(client) == count + 1, SECONDS, "the child")
             same(client("EXISTS", "none", *written), len(written))
             check_counts(client)
+
+
+def test_a_save_continues_across_a_split():
+    with Server(rdb_key_save_delay=2000) as server, Server(start=False) as loaded:
+        client = server.client()
+        fill(client)
+        same(client("BGSAVE"), b"Background saving started")
+        split(client, 0)
+        same(server.info("persistence")["rdb_bgsave_in_progress"], "1")
+        wait_for(lambda: server.info("persistence")["rdb_bgsave_in_progress"] == "0", SECONDS)
+        os.makedirs(loaded.data)
+        shutil.copy(os.path.join(server.data, "dump.rdb"), loaded.data)
+        same_data(loaded.start().client(), client)

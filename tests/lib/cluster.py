@@ -124,11 +124,11 @@ class Cluster:
             self[number].wait_until_it_answers(self.port(number))
             self.down.discard(number)
 
-    def add(self, number, others, seconds=60):
+    def add(self, number, others, seconds=60, **directives):
         """Starts an empty node that waits, and takes it in as a voter. An election may drop the
         request, so it is repeated in each new term."""
-        self.make(number, [*others, number]).start(wait=False)
-        address = f"{self.address(number)}@{self.peer_port(number)}"
+        self.make(number, [*others, number], **directives).start(wait=False)
+        address = self.listed([number]).partition("=")[2]
         terms = set()  # in which the request was accepted
 
         def is_voter():

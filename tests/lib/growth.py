@@ -152,11 +152,12 @@ def holders(cluster):
     return found
 
 
-def wait_until_placed(cluster):
+def wait_until_placed(cluster, seconds=SECONDS):
     """Until all running nodes see that nothing is left to do."""
     def is_placed():
         cluster.raise_if_died()
         infos = [cluster.info(number, "raft") or {} for number in cluster.running()]
-        cluster.split_count += int(infos[0].get("shards", cluster.shard_count)) - cluster.shard_count
+        if "shards" in infos[0]:
+            cluster.split_count += int(infos[0]["shards"]) - cluster.shard_count
         return all(info.get("placement_state") == "settled" for info in infos)
-    wait_for(is_placed, SECONDS, "the placement of all shards")
+    wait_for(is_placed, seconds, "the placement of all shards")

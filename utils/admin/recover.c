@@ -13,6 +13,7 @@
 #include "base/os/lock.h"
 #include "base/os/path.h"
 #include "base/os/random.h"
+#include "base/util/mem.h"
 #include "fsm/blob/kv_values.h"
 #include "fsm/leveldb/kv_leveldb.h"
 #include "inspect/scratch.h"
@@ -24,12 +25,20 @@ enum { CACHE_SIZE = 8 << 20 };
 
 /* ---- what is kept ---- */
 
-static void print_shard(const struct recover_shard *shard, uint32_t id)
+static void print_shard(const struct recover_plan *plan, uint32_t id)
 {
+    const struct recover_shard *shard = &plan->shards[id];
     char time[TOOL_TIME_SIZE];
-    (void)printf("shard %u: term %" PRIu64 ", index %" PRIu64 ", last write: %s\n", id,
+    if (shard->is_missing) {
+        (void)printf("shard %u: missing; the keys of the slots %u-%u are lost\n", id,
+                     plan->table.ranges[id].first, plan->table.ranges[id].last);
+        return;
+    }
+    bool is_own = shard->source == plan->sources;
+    (void)printf("shard %u: term %" PRIu64 ", index %" PRIu64 ", last write: %s%s%s\n", id,
                  shard->last.term, shard->last.index,
-                 shard->stamp_us == 0 ? "none" : tool_format_time(shard->stamp_us, time));
+                 shard->stamp_us == 0 ? "none" : tool_format_time(shard->stamp_us, time),
+                 is_own ? "" : ", from ", is_own ? "" : shard->source->dir);
 }
 
 static void print_gaps(const struct recover_plan *plan)
@@ -56,8 +65,8 @@ static void print_plan(const char *dir, const struct recover_plan *plan)
             (void)printf("other member: node %" PRIu64 " at %s:%u\n", member->node, member->host,
                          member->port);
     }
-    for (uint32_t id = 0; id < plan->shard_count; id++)
-        print_shard(&plan->shards[id], id);
+    for (uint32_t id = 0; id < plan->table.shard_count; id++)
+        print_shard(plan, id);
     print_gaps(plan);
     if (plan->log_damage.size > 0)
         (void)printf("damaged log: %.*s\nThe writes after the damage are lost.\n",
@@ -65,7 +74,7 @@ static void print_plan(const char *dir, const struct recover_plan *plan)
     (void)printf(
         "May be missing: writes after these times, which the other members have acknowledged.\n"
         "May be included: the last writes before these times, whose clients got no reply.\n"
-        "If you have another directory, use the one with the higher term, and then index.\n"
+        "If you have directories of other members, add them by --with.\n"
         "Stop all other members: if a majority of them runs, they go on as a separate cluster.\n");
     (void)fflush(stdout);
 }
@@ -78,6 +87,7 @@ static void put_shard(struct json *json, const struct recover_shard *shard, uint
     json_number(json, "index", shard->last.index);
     json_number(json, "entries_from_log", shard->last.index - shard->applied_index);
     json_number(json, "last_write_us", shard->stamp_us);
+    json_string(json, "from", shard->is_missing ? "" : shard->source->dir);
     json_end(json, '}');
 }
 
@@ -107,7 +117,7 @@ static void print_json(const char *dir, const struct recover_plan *plan, bool is
     json_hex(&json, "old_cluster", plan->old.cluster_id);
     json_number(&json, "node", plan->next.node_id);
     json_begin(&json, "shards", '[');
-    for (uint32_t id = 0; id < plan->shard_count; id++)
+    for (uint32_t id = 0; id < plan->table.shard_count; id++)
         put_shard(&json, &plan->shards[id], id);
     json_end(&json, ']');
     put_gaps(&json, plan);
@@ -130,12 +140,9 @@ static enum tool_exit make_plan(struct tool *tool, struct recover_options option
 {
     struct buf error = {0};
     options.disk = disk_read_only();
-    options.kv = scratch_env_new(&error);
-    if (options.kv == NULL)
-        return tool_fail_with(tool, TOOL_UNABLE, &error);
+    options.kv = options.other_kv;
     bool is_ok = recover_make_plan(&options, plan, &error);
     scratch_strip_root(options.kv, &error);
-    scratch_env_free(options.kv);
     if (!is_ok)
         return tool_fail_with(tool, TOOL_PROBLEM, &error);
     buf_free(&error);
@@ -154,6 +161,7 @@ static enum tool_exit run_plan(struct tool *tool, struct recover_options options
     kv_values_free(options.kv);
     kv_leveldb_free(leveldb);
     if (!is_ok) {
+        scratch_strip_root(options.other_kv, &error);
         buf_append_string(&error, "; remove the cause, and run this command again");
         return tool_fail_with(tool, TOOL_UNABLE, &error);
     }
@@ -208,45 +216,99 @@ static bool check_owner(const char *dir, struct buf *error)
     return error->size == 0;
 }
 
-static enum tool_exit recover_directory(struct tool *tool, const struct recover_options *options)
+/* The first one is recovered. */
+struct directories {
+    size_t count;
+    char *paths[MEMBERS_MAX]; /* allocated by realpath, not by mem_alloc */
+    struct lock *locks[MEMBERS_MAX];
+};
+
+static bool add_directory(struct directories *dirs, const char *name, struct buf *error)
+{
+    if (dirs->count == COUNT_OF(dirs->paths)) {
+        buf_printf(error, "--with names more than %zu directories", dirs->count - 1);
+        return false;
+    }
+    char *path = realpath(name, NULL);
+    if (path == NULL) {
+        buf_printf(error, "%s: %s", name, strerror(errno));
+        return false;
+    }
+    for (size_t i = 0; i < dirs->count; i++) {
+        if (strcmp(dirs->paths[i], path) == 0) {
+            free(path);
+            return true;
+        }
+    }
+    dirs->paths[dirs->count++] = path;
+    enum lock_err err = check_owner(path, error)
+                            ? lock_acquire(path, &dirs->locks[dirs->count - 1], error)
+                            : LOCK_IO;
+    if (err == LOCK_HELD)
+        buf_append_string(error, "; stop the server first");
+    return err == LOCK_OK;
+}
+
+static bool add_directories(const struct tool *tool, struct directories *dirs, struct buf *error)
+{
+    const char *others = tool_option(tool, "--with");
+    char *list = mem_copy_string(others == NULL ? "" : others), *rest = NULL;
+    bool is_ok = add_directory(dirs, tool_option(tool, "--dir"), error);
+    for (char *name = strtok_r(list, ",", &rest); is_ok && name != NULL;
+         name = strtok_r(NULL, ",", &rest))
+        is_ok = add_directory(dirs, name, error);
+    mem_free(list);
+    return is_ok;
+}
+
+static enum tool_exit recover_directories(struct tool *tool, struct recover_options options,
+                                          const struct directories *dirs)
 {
     struct buf error = {0};
-    struct lock *lock = NULL;
     struct recover_plan plan = {0};
-    enum lock_err err =
-        check_owner(options->dir, &error) ? lock_acquire(options->dir, &lock, &error) : LOCK_IO;
-    if (err == LOCK_HELD)
-        buf_append_string(&error, "; stop the server first");
-    if (err != LOCK_OK)
+    options.dir = dirs->paths[0];
+    options.other_dirs = (const char *const *)dirs->paths + 1;
+    options.other_count = dirs->count - 1;
+    options.other_kv = scratch_env_new(&error);
+    if (options.other_kv == NULL)
         return tool_fail_with(tool, TOOL_UNABLE, &error);
-    enum tool_exit code = make_plan(tool, *options, &plan);
+    enum tool_exit code = make_plan(tool, options, &plan);
     if (code == TOOL_OK)
-        code = show_and_run(tool, options, &plan);
+        code = show_and_run(tool, &options, &plan);
     recover_plan_free(&plan);
-    lock_release(lock);
+    scratch_env_free(options.other_kv);
     return code;
 }
 
 static enum tool_exit run_recover(struct tool *tool)
 {
-    struct recover_options options = {.report_progress = report_progress, .context = tool};
+    struct buf error = {0};
+    struct directories dirs = {0};
+    struct recover_options options = {.accepts_missing =
+                                          tool_option(tool, "--accept-missing") != NULL,
+                                      .report_progress = report_progress,
+                                      .context = tool};
     if (!tool_number_option(tool, "--node", 1, INT32_MAX, &options.node))
         return TOOL_UNABLE;
-    char *dir = realpath(tool_option(tool, "--dir"), NULL);
-    if (dir == NULL)
-        return tool_fail(tool, TOOL_UNABLE, "%s: %s", tool_option(tool, "--dir"), strerror(errno));
-    options.dir = dir;
     random_fill(&options.seed, sizeof(options.seed));
-    enum tool_exit code = recover_directory(tool, &options);
-    free(dir); /* allocated by realpath, not by mem_alloc */
+    enum tool_exit code = add_directories(tool, &dirs, &error)
+                              ? recover_directories(tool, options, &dirs)
+                              : tool_fail_with(tool, TOOL_UNABLE, &error);
+    for (size_t i = 0; i < dirs.count; i++) {
+        lock_release(dirs.locks[i]);
+        free(dirs.paths[i]);
+    }
     return code;
 }
 
 static const struct tool_option recover_options[] = {
     {"--dir", "DIR", "the data directory of a stopped node", true},
+    {"--with", "DIR,...", "the directories of other members; each shard gets its newest copy",
+     false},
     {"--force", NULL, "change the directory; without this, only show what would be kept", false},
     {"--node", "NUMBER", "the number of the node in the new cluster; default: unchanged", false},
     {"--accept-damage", NULL, "if the log is damaged, keep the writes before the damage", false},
+    {"--accept-missing", NULL, "a shard that no directory has begins without keys", false},
     {0},
 };
 
@@ -257,7 +319,7 @@ const struct tool_command recover_command = {
         "Turns the directory of one member into a single node of a new cluster, which can\n"
         "start at any address and grow again. Use it if a majority of the nodes is lost.\n"
         "Writes that only the other members had are missing. This cannot be undone.\n"
-        "If the command is interrupted, run it again.\n",
+        "If the command is interrupted, run it again with the same options.\n",
     .options = recover_options,
     .run = run_recover,
 };

@@ -67,6 +67,19 @@ static void print_progress(const struct client_reply *health)
                      number_of(import, "offset"), number_of(import, "read_offset"));
 }
 
+/* Only for the shards that some nodes lack, after RAFT GROW. */
+static void print_replicas(const struct status *status, const struct client_reply *shard)
+{
+    const struct client_reply *followers = client_field(shard, "followers");
+    if (followers->count == 0 || followers->count + 1 >= status->nodes->count)
+        return;
+    (void)printf("shard %" PRIu64 " is on nodes %" PRIu64 " (leader)", number_of(shard, "shard"),
+                 number_of(shard, "leader"));
+    for (size_t i = 0; i < followers->count; i++)
+        (void)printf(", %" PRIu64, number_of(&followers->elements[i], "node"));
+    (void)printf("\n");
+}
+
 static void print_text(const struct status *status)
 {
     (void)printf("cluster %.*s, as node %" PRIu64 " sees it\n",
@@ -77,6 +90,8 @@ static void print_text(const struct status *status)
                      number_of(node, "node"), TEXT(text_of(node, "address")),
                      TEXT(text_of(node, "role")), number_of(node, "leads"), status->shards->count);
     }
+    for (size_t i = 0; i < status->shards->count; i++)
+        print_replicas(status, &status->shards->elements[i]);
     print_progress(status->health);
     for (size_t i = 0; i < status->findings->count; i++) {
         const struct client_reply *finding = &status->findings->elements[i];
@@ -107,6 +122,11 @@ static void put_shard(struct json *json, const struct client_reply *shard)
     json_begin(json, NULL, '{');
     for (size_t i = 0; i < COUNT_OF(names); i++)
         json_number(json, names[i], number_of(shard, names[i]));
+    const struct client_reply *followers = client_field(shard, "followers");
+    json_begin(json, "followers", '[');
+    for (size_t i = 0; i < followers->count; i++)
+        json_number(json, NULL, number_of(&followers->elements[i], "node"));
+    json_end(json, ']');
     json_end(json, '}');
 }
 

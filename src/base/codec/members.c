@@ -44,12 +44,12 @@ static bool decode_member(struct fields *fields, struct members *out)
 
 static void set_single_voter(struct members *out)
 {
-    *out = (struct members){.count = 1, .at = {{.node = 1, .is_voter = true}}};
+    out->at[out->count++] = (struct member){.node = 1, .is_voter = true};
 }
 
 bool members_decode(struct bytes bytes, struct members *out)
 {
-    *out = (struct members){0};
+    out->count = 0;
     if (bytes.size == 0) {
         set_single_voter(out);
         return true;

@@ -16,7 +16,7 @@
 #include "base/util/buf.h"
 
 enum {
-    MEMBERS_MAX = 9,
+    MEMBERS_MAX = 64,
     MEMBERS_HOST_MAX = 255, /* bytes of a name or a numeric address, without terminator */
     MEMBERS_SIZE_MAX =
         2 + MEMBERS_MAX * (22 + MEMBERS_HOST_MAX), /* the largest size that members_append writes */
@@ -41,7 +41,7 @@ struct members {
 void members_append(struct buf *out, const struct members *members);
 
 /* Returns false if the bytes are invalid: for example too many members, a node that is listed
- * twice, or bytes after the last member. */
+ * twice, or bytes after the last member. Does not write the unused elements of `at`. */
 MUST_USE bool members_decode(struct bytes bytes, struct members *out);
 
 /* Returns whether any member is a voter. A group without voters cannot have a leader. */

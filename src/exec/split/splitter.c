@@ -12,9 +12,12 @@
 #include "exec/state/open_entry.h"
 #include "raft/group/split.h"
 
-enum { RETRY_US = 1000000 }; /* after a view or a read has failed */
+enum {
+    RETRY_US = 1000000,      /* after a view or a read has failed */
+    FLUSH_MAX_US = 20000000, /* If clients write faster than LevelDB, they are waiting anyway. */
+};
 
-enum phase { PHASE_IDLE, PHASE_AWAITS_VIEW, PHASE_COUNTS, PHASE_DRAINS };
+enum phase { PHASE_IDLE, PHASE_AWAITS_VIEW, PHASE_COUNTS, PHASE_FLUSHES, PHASE_DRAINS };
 
 struct splitter {
     struct exec *exec;
@@ -23,7 +26,8 @@ struct splitter {
     uint64_t term;       /* of the leadership of the parent */
     uint64_t view_index; /* The delta has the entries after this one. */
     struct upper_keys *upper;
-    uint64_t due_us;
+    uint64_t due_us, flush_end_us;
+    struct shard *expecting; /* the replica of the parent on this node, while the order is open */
     struct {
         uint32_t shard;
         uint64_t term, index;
@@ -68,23 +72,35 @@ static bool may_split(const struct exec_shard *es)
            !es->exec->limits.has_rows_in_memory;
 }
 
-static bool find_order(struct splitter *splitter)
+static bool find_order(struct exec *exec, struct split_order *order)
 {
-    struct exec *exec = splitter->exec;
-    struct split_order *order = &splitter->order;
     struct bytes data;
     if (!catalog_find_applied(exec_catalog(exec), CATALOG_SPLIT, BYTES_LITERAL(""), &data) ||
         !split_order_decode(data, order) || order->child != exec_shard_count(exec))
         return false;
     struct slot_range slots = slot_map_range(exec->slot_map, order->parent);
-    return order->slot > slots.first && order->slot <= slots.last;
+    return order->slot > slots.first && order->slot <= slots.last &&
+           may_split(&exec->shards[order->parent]);
 }
 
-static void begin_attempt(struct splitter *splitter)
+/* Followers clone their rows, too. */
+static void prepare_replica(struct splitter *splitter, struct shard *parent)
+{
+    if (parent == splitter->expecting)
+        return;
+    if (splitter->expecting != NULL)
+        shard_expect_split(splitter->expecting, false);
+    if (parent != NULL)
+        shard_expect_split(parent, true);
+    splitter->expecting = parent;
+}
+
+static void begin_attempt(struct splitter *splitter, struct split_order order)
 {
     struct pending_split earlier;
-    if (splitter->exec->now.boot_us < splitter->due_us || !find_order(splitter))
+    if (splitter->exec->now.boot_us < splitter->due_us)
         return;
+    splitter->order = order;
     struct exec_shard *es = parent_of(splitter);
     if (exec_is_lent(es) || !leader_may_change_shard(es) || !may_split(es) ||
         shard_pending_split(es->shard, &earlier))
@@ -118,10 +134,20 @@ static void continue_counting(struct splitter *splitter)
         splitter->due_us = exec->now.boot_us + RETRY_US;
         end_attempt(splitter);
     } else if (upper_keys_continue(splitter->upper, exec->readers)) {
-        splitter->phase = PHASE_DRAINS;
-        parent_of(splitter)->locks.refuses_participants = true;
+        splitter->phase = PHASE_FLUSHES;
+        splitter->flush_end_us = exec->now.boot_us + FLUSH_MAX_US;
         schedule_turn_now(exec);
     }
+}
+
+static void continue_flushing(struct splitter *splitter)
+{
+    struct exec_shard *es = parent_of(splitter);
+    if (!shard_can_split_quickly(es->shard) && es->exec->now.boot_us < splitter->flush_end_us)
+        return;
+    splitter->phase = PHASE_DRAINS;
+    es->locks.refuses_participants = true;
+    schedule_turn_now(es->exec);
 }
 
 /* ---- the split entry ---- */
@@ -204,6 +230,8 @@ static void continue_attempt(struct splitter *splitter)
         end_attempt(splitter);
     else if (splitter->phase == PHASE_COUNTS)
         continue_counting(splitter);
+    else if (splitter->phase == PHASE_FLUSHES)
+        continue_flushing(splitter);
     else if (splitter->phase == PHASE_DRAINS && leader_may_change_shard(es) &&
              (!participants_use_shard(es->exec->participants, es) ||
               NODE_MUTANT(splits_ignore_participants)) &&
@@ -246,8 +274,11 @@ static void end_split_if_safe(struct splitter *splitter, struct exec_shard *es)
 
 void splitter_continue(struct splitter *splitter)
 {
-    if (splitter->phase == PHASE_IDLE)
-        begin_attempt(splitter);
+    struct split_order order;
+    bool is_ordered = find_order(splitter->exec, &order);
+    prepare_replica(splitter, is_ordered ? splitter->exec->shards[order.parent].shard : NULL);
+    if (is_ordered && splitter->phase == PHASE_IDLE)
+        begin_attempt(splitter, order);
     if (splitter->phase != PHASE_IDLE)
         continue_attempt(splitter);
     EXEC_FOR_EACH_ACTIVE(splitter->exec, es)

@@ -2,7 +2,7 @@
  * orders it. The N rows of both halves must be exact in the split entry, so the leader counts the
  * upper half in a view, and adds the changes since that view (cache_begin_delta).
  *
- *   idle --order--> awaits the view --> counts --> drains --> proposes the split entry --> idle
+ *   idle --order--> awaits the view --> counts --> flushes --> drains --> proposes the split entry
  *
  * Clients are served until the last step. While the shard drains, it admits no new participants of
  * transactions, so that no P row crosses the split. A new leader begins again. */

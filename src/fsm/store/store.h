@@ -194,6 +194,14 @@ bool store_has_flushed_split(const struct store *store);
 bool store_can_clone(const struct store *store);
 /* True from store_import_clone until the end of its job, which uses the database of this store. */
 bool store_is_being_cloned(const struct store *store);
+
+/* The keys of a child wait for the last flush of the parent, for the jobs before the clone, and for
+ * the replay of LevelDB's log in the clone. So a store that expects a split keeps its memtable
+ * small, and begins no job that frees space. The caller flushes it whenever the second function
+ * says so. */
+void store_expect_split(struct store *store, bool is_expected);
+bool store_split_needs_flush(const struct store *store);
+bool store_can_split_quickly(const struct store *store);
 /* Ends the hold, if there is one. Legal at any time; flushes still wait for the job of a clone. */
 void store_release_split(struct store *store);
 

@@ -116,6 +116,10 @@ struct store_preparation {
     bool is_running;
 };
 
+enum {
+    SPLIT_UNWRITTEN_SIZE = 4 << 20
+}; /* in the row buffer, and in the memtable, before a split */
+
 /* The rows in LevelDB's memory, which LevelDB would have to replay at its next opening. */
 struct memtable_estimate {
     size_t size;
@@ -179,6 +183,7 @@ struct store {
     struct list retired; /* released row buffers, which are freed a few entries at a time */
 
     struct split_state split; /* of all applied entries */
+    bool expects_split;       /* store_expect_split */
     uint64_t held_index;      /* of the split entry that the store holds (split.c); 0: none */
     uint32_t held_child;      /* of that split; `M split` may be deleted before the release */
     uint32_t clone_count;     /* the users that are jobs of store_import_clone */

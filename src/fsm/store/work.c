@@ -311,6 +311,8 @@ bool store_sweep_is_pending(const struct store *store)
 static bool memtable_is_due(const struct store *store)
 {
     const struct memtable_estimate *memtable = &store->memtable;
+    if (store->expects_split && memtable->size > SPLIT_UNWRITTEN_SIZE)
+        return true;
     if (store->is_closing || store_buffered_bytes(store) <= QUIET_SIZE_MAX)
         return memtable->size + memtable->values_size > MEMTABLE_SIZE_MAX;
     return memtable->size > MEMTABLE_SIZE_MAX && memtable->size > memtable->busy_size_max;
@@ -393,7 +395,8 @@ struct job *store_maintenance_begin(struct store *store, uint64_t now_ms)
         store->counters.memtable_writes++;
         return prepare_job(store, WORK_WRITE_MEMTABLE, run_memtable_job);
     }
-    if (store->is_closing || !sweep_edits_are_flushed(store))
+    if (store->is_closing || !sweep_edits_are_flushed(store) ||
+        ((store->expects_split || store_holds_split(store)) && !store->lacks_room))
         return NULL;
     if (store->has_closed_tables && !store->lacks_room)
         return prepare_job(store, WORK_OPEN_TABLES, run_open_tables_job);

@@ -126,9 +126,9 @@ size_t raft_describe_members(const struct cluster_state *cluster,
     ASSERT(joining <= MEMBERS_MAX);
     for (const struct member *at = members->at; at < members->at + members->count; at++)
         out[count++] = describe_member(cluster, at, role_name_of(cluster, at));
-    for (uint32_t i = 0; i < left.count; i++)
+    for (uint32_t i = 0; i < left.count && count < MEMBER_STATES_MAX; i++)
         out[count++] = describe_member(cluster, &left.at[i], "leaving");
-    for (size_t i = 0; i < joining; i++) {
+    for (size_t i = 0; i < joining && count < MEMBER_STATES_MAX; i++) {
         const struct member *member = membership_joining_at(cluster->membership, i);
         if (members_find(members, member->node) == NULL)
             out[count++] = describe_member(cluster, member, "joining");

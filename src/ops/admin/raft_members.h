@@ -3,8 +3,9 @@
 
 #include "commands/core/call.h"
 #include "ops/cluster/cluster_state.h"
+#include "raft/rpc/rpc.h"
 
-enum { MEMBER_STATES_MAX = 3 * MEMBERS_MAX };
+enum { MEMBER_STATES_MAX = RPC_NODES_MAX }; /* Further nodes could not be linked. */
 
 struct member_state {
     struct member member;

@@ -156,8 +156,10 @@ static void parse_shard_line(struct shard_info *shard, struct bytes peer, struct
     if (peer.size == 0) {
         set_fields(SHARD_FIELDS, shard, list);
     } else if (parse_label(peer, "peer", &node) && shard->follower_count < MEMBERS_MAX) {
-        struct follower_info *follower = &shard->followers[shard->follower_count++];
-        follower->node = node;
+        shard->followers =
+            mem_realloc(shard->followers, ++shard->follower_count * sizeof(*shard->followers));
+        struct follower_info *follower = &shard->followers[shard->follower_count - 1];
+        *follower = (struct follower_info){.node = node};
         set_fields(FOLLOWER_FIELDS, follower, list);
     }
 }
@@ -195,6 +197,8 @@ void node_info_parse(struct node_info *info, struct bytes text, uint32_t shard_c
 
 void node_info_fini(struct node_info *info)
 {
+    for (uint32_t id = 0; info->shards != NULL && id < info->shard_count; id++)
+        mem_free(info->shards[id].followers);
     mem_free(info->shards);
     info->shards = NULL;
 }

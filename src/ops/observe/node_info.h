@@ -27,7 +27,7 @@ struct shard_info {
     struct bytes role, writes, rows;
     struct snapshot_info snapshot;
     size_t follower_count;
-    struct follower_info followers[MEMBERS_MAX];
+    struct follower_info *followers;
 };
 
 struct node_info {

@@ -23,8 +23,6 @@ void survey_query_members(const struct cluster_state *cluster, struct query *que
     }
 }
 
-_Static_assert((int)MEMBER_STATES_MAX <= (int)RPC_NODES_MAX, "one query reaches all members");
-
 /* A master sends PING regularly, so each shard advances even without writes. */
 static uint64_t find_import_pause_s(const struct cluster_state *cluster)
 {

@@ -38,6 +38,7 @@ struct placement {
     struct placement_options options;
     struct shard_directory *directory;
     struct changed_keys *changed_keys;
+    uint32_t remote_count;
     uint8_t replicas;              /* of the catalog; 0: it has no entry */
     uint64_t members_version;      /* of shard 0, when the catalog was read */
     bool has_configured;           /* membership knows that the cluster places its shards */
@@ -60,6 +61,11 @@ bool placement_is_on(const struct placement *placement)
 const struct slot_table *placement_slot_table(const struct placement *placement)
 {
     return shard_directory_table(placement->directory);
+}
+
+uint32_t placement_remote_count(const struct placement *placement)
+{
+    return placement->remote_count;
 }
 
 /* ---- the catalog ---- */
@@ -365,6 +371,9 @@ void placement_begin_turn(struct placement *placement)
     placement->has_configured = true;
     configure_membership(placement);
     delete_surplus_replicas(placement);
+    placement->remote_count = 0;
+    REPLICAS_FOR_EACH(placement->options.replicas, id)
+        placement->remote_count += shard_is_remote(shard_at(placement, id));
     if (shard_may_execute(first) && shard_members_are_committed(first))
         give_orders(placement);
 }

@@ -53,6 +53,8 @@ void placement_begin_turn(struct placement *placement);
 void placement_end_turn(struct placement *placement);
 /* Returns the largest table of slots that another node has sent. It may have no shards. */
 const struct slot_table *placement_slot_table(const struct placement *placement);
+/* Returns the number of remote shards, as of a moment ago. */
+uint32_t placement_remote_count(const struct placement *placement);
 
 /* ---- for operators ---- */
 

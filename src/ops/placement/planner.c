@@ -1,5 +1,7 @@
 #include "ops/placement/planner.h"
 
+#include <math.h>
+
 #include "base/util/assert.h"
 
 enum {
@@ -48,7 +50,7 @@ static uint32_t count_zones(const struct planner_view *view, uint64_t set)
 {
     uint64_t zones = 0;
     FOR_EACH_NODE(set, at)
-    zones |= bit(view->nodes[at].zone);
+        zones |= bit(view->nodes[at].zone);
     return count_of(zones);
 }
 
@@ -93,9 +95,9 @@ static void begin(struct planner *planner)
     for (uint32_t id = 1; id < view->shard_count; id++) {
         const struct planner_shard *shard = &view->shards[id];
         FOR_EACH_NODE(shard->members, at)
-        planner->load[at] += weight_of(shard);
+            planner->load[at] += weight_of(shard);
         FOR_EACH_NODE(shard->members & ~shard->voters, at)
-        expect_arrival(planner, shard, at);
+            expect_arrival(planner, shard, at);
         planner->is_busy[id] = !shard->has_leader || shard->is_splitting;
         planner->plan->is_waiting |= planner->is_busy[id];
     }
@@ -128,8 +130,7 @@ static uint32_t choose_surplus(const struct planner *planner, uint64_t members)
     if (unwanted == 0)
         unwanted = members & planner->leaving;
     uint32_t best = NOBODY, best_zones = 0;
-    FOR_EACH_NODE(unwanted != 0 ? unwanted : members, at)
-    {
+    FOR_EACH_NODE(unwanted != 0 ? unwanted : members, at) {
         uint32_t zones = count_zones(planner->view, members & ~bit(at));
         if (best != NOBODY &&
             (zones < best_zones ||
@@ -144,8 +145,7 @@ static uint32_t choose_surplus(const struct planner *planner, uint64_t members)
 static uint32_t find_hopeless_learner(const struct planner *planner,
                                       const struct planner_shard *shard)
 {
-    FOR_EACH_NODE(shard->members & ~shard->voters, at)
-    {
+    FOR_EACH_NODE(shard->members & ~shard->voters, at) {
         const struct planner_node *node = &planner->view->nodes[at];
         if (node->contact != PLANNER_UP || node->is_leaving || node->room == 0)
             return at;
@@ -185,8 +185,7 @@ static uint64_t find_candidates(const struct planner *planner, const struct plan
                                 uint64_t room)
 {
     uint64_t candidates = 0;
-    FOR_EACH_NODE(planner->up & ~planner->leaving & ~shard->members, at)
-    {
+    FOR_EACH_NODE(planner->up & ~planner->leaving & ~shard->members, at) {
         if (planner->view->nodes[at].is_ready && planner->room[at] > room)
             candidates |= bit(at);
     }
@@ -198,8 +197,7 @@ static uint32_t choose_candidate(const struct planner *planner, uint64_t candida
                                  uint64_t weight)
 {
     uint32_t best = NOBODY, best_zones = 0;
-    FOR_EACH_NODE(candidates, at)
-    {
+    FOR_EACH_NODE(candidates, at) {
         uint32_t zones = count_zones(planner->view, kept | bit(at));
         if (best != NOBODY &&
             (zones < best_zones ||
@@ -234,7 +232,7 @@ static void explain_missing_replica(struct planner *planner, uint32_t id)
     uint64_t others = planner->up & ~planner->leaving & ~shard->members;
     bool has_room = false;
     FOR_EACH_NODE(others, at)
-    has_room |= planner->view->nodes[at].room > room_for(shard);
+        has_room |= planner->view->nodes[at].room > room_for(shard);
     if (has_room)
         planner->plan->is_waiting = true;
     else if (others != 0)
@@ -292,27 +290,42 @@ static void add_missing_zone(struct planner *planner, uint32_t id)
         add_replica(planner, id, at);
 }
 
-/* 5. */
-static void add_replica_on_emptier_node(struct planner *planner, uint32_t id)
+/* Returns the emptiest node that could relieve a member of the shard, or NOBODY. It must be nearer
+ * to the use `lowest` than to that of this member. */
+static uint32_t find_emptier_node(struct planner *planner, uint32_t id, double lowest)
 {
     const struct planner_shard *shard = &planner->view->shards[id];
     uint64_t weight = weight_of(shard);
     uint32_t best = NOBODY;
     if (!may_improve(planner, id))
-        return;
-    FOR_EACH_NODE(find_candidates(planner, shard, 2 * shard->size), at)
-    {
+        return NOBODY;
+    FOR_EACH_NODE(find_candidates(planner, shard, 2 * shard->size), at) {
         planner->load[at] += weight;
         uint32_t from = choose_surplus(planner, shard->members | bit(at));
         planner->load[at] -= weight;
-        double fuller = use_of(planner, from, 0);
+        double fuller = use_of(planner, from, 0), use = use_of(planner, at, 0);
         if (from != at && use_of(planner, at, weight + weight / 4) < fuller &&
-            use_of(planner, at, 0) * IMBALANCE_MIN < fuller &&
+            use * IMBALANCE_MIN < fuller && use - lowest <= fuller - use &&
             (best == NOBODY || use_of(planner, at, weight) < use_of(planner, best, weight)))
             best = at;
     }
-    if (best != NOBODY)
-        add_replica(planner, id, best);
+    return best;
+}
+
+/* 5. While a new node is filled, the others differ for a moment, and should exchange nothing. */
+static void add_replicas_on_emptier_nodes(struct planner *planner)
+{
+    double lowest = INFINITY;
+    for (uint32_t id = 1; id < planner->view->shard_count; id++) {
+        uint32_t at = find_emptier_node(planner, id, INFINITY);
+        if (at != NOBODY && use_of(planner, at, 0) < lowest)
+            lowest = use_of(planner, at, 0);
+    }
+    for (uint32_t id = 1; id < planner->view->shard_count && lowest < INFINITY; id++) {
+        uint32_t at = find_emptier_node(planner, id, lowest);
+        if (at != NOBODY)
+            add_replica(planner, id, at);
+    }
 }
 
 /* ---- 4. splits ---- */
@@ -326,8 +339,7 @@ static uint32_t count_slots(const struct planner_shard *shard)
 static bool has_room_for_split(struct planner *planner, uint32_t id)
 {
     const struct planner_shard *shard = &planner->view->shards[id];
-    FOR_EACH_NODE(shard->members & planner->up, at)
-    {
+    FOR_EACH_NODE(shard->members & planner->up, at) {
         if (planner->room[at] <= shard->size) {
             note_obstacle(planner, PLANNER_NO_ROOM_FOR_SPLIT, id, planner->view->nodes[at].id);
             return false;
@@ -394,10 +406,8 @@ void planner_plan(const struct planner_view *view, struct planner_plan *out)
     for (uint32_t id = 1; id < view->shard_count; id++)
         add_missing_zone(&planner, id);
     /* Smaller shards are better to move. */
-    if (plan_split(&planner))
-        return;
-    for (uint32_t id = 1; id < view->shard_count; id++)
-        add_replica_on_emptier_node(&planner, id);
+    if (!plan_split(&planner))
+        add_replicas_on_emptier_nodes(&planner);
 }
 
 /* ---- removing a node ---- */
@@ -411,11 +421,12 @@ static bool has_room_for_all(const struct planner_view *view, uint64_t staying)
         total += room_for(shard);
         needed += kept < view->replicas ? (view->replicas - kept) * room_for(shard) : 0;
         FOR_EACH_NODE(shard->voters, at)
-        held[at] += room_for(shard);
+            held[at] += room_for(shard);
     }
     /* A node takes each shard only once. */
     FOR_EACH_NODE(staying, at)
-    available += view->nodes[at].room < total - held[at] ? view->nodes[at].room : total - held[at];
+        available +=
+            view->nodes[at].room < total - held[at] ? view->nodes[at].room : total - held[at];
     return available >= needed;
 }
 

@@ -16,6 +16,7 @@
 
 enum {
     FLUSH_SIZE = 32 << 20,
+    COPY_SIZE = 4 << 20,
     SEGMENT_SIZE = 64 << 10, /* The server begins a segment of its own size. */
 };
 
@@ -91,6 +92,90 @@ static bool clone_rows(struct run *run, struct store *parent, uint32_t id)
     return is_ok;
 }
 
+static bool import_rows(struct run *run, struct store *store, struct store_import *import,
+                        struct buf *rows)
+{
+    store_import_write(import, buf_bytes(rows));
+    bool is_ok = run_import_job(run, store, import);
+    buf_clear(rows);
+    return is_ok;
+}
+
+static bool import_database(struct run *run, struct store *store, struct store_import *import,
+                            struct kv *kv)
+{
+    struct stored_rows stored;
+    struct buf rows = {0};
+    struct bytes key, value;
+    enum row_step step;
+    bool is_ok = true;
+    stored_rows_init(&stored, kv);
+    struct row_cursor *cursor = row_cursor_new(&stored.source);
+    row_cursor_seek(cursor, bytes_of(NULL, 0), bytes_of(NULL, 0));
+    while (is_ok && (step = row_cursor_next(cursor, &key, &value)) == ROW_STEP_ROW &&
+           key.size <= ROWS_KEY_MAX) {
+        if (!meta_is_reserved_key(key))
+            rows_append(&rows, ROW_PUT, key, value);
+        is_ok = rows.size < COPY_SIZE || import_rows(run, store, import, &rows);
+    }
+    if (is_ok && step != ROW_STEP_END)
+        buf_append_string(run->error, step == ROW_STEP_FAILED ? row_source_error(&stored.source)
+                                                              : "the key of a row is too long");
+    is_ok = is_ok && step == ROW_STEP_END && import_rows(run, store, import, &rows);
+    row_cursor_free(cursor);
+    stored_rows_fini(&stored);
+    buf_free(&rows);
+    return is_ok;
+}
+
+/* With `kv` NULL, the shard gets no keys. */
+static bool replace_rows(struct run *run, uint32_t id, struct kv *kv, struct store_meta position)
+{
+    struct store *store = open_store(run, id, true);
+    if (store == NULL)
+        return false;
+    struct store_import import = {0};
+    struct buf table = {0}, rows = {0};
+    slot_table_append(&table, &run->plan->table);
+    rows_append(&rows, ROW_PUT, SPLIT_SLOTS_KEY, buf_bytes(&table));
+    store_import_begin(store, &import);
+    bool is_ok = run_import_job(run, store, &import) &&
+                 (kv == NULL ? import_rows(run, store, &import, &rows)
+                             : import_database(run, store, &import, kv)) &&
+                 store_import_finish(store, &import, &position) &&
+                 run_import_job(run, store, &import);
+    if (!is_ok && run->error->size == 0)
+        buf_printf(run->error, "shard %u: the rows have changed since they were read", id);
+    store_import_fini(&import);
+    store_free(store);
+    buf_free(&table);
+    buf_free(&rows);
+    return is_ok;
+}
+
+static bool fetch_rows(struct run *run, uint32_t id)
+{
+    const struct recover_shard *shard = &run->plan->shards[id];
+    if (shard->is_missing)
+        return replace_rows(run, id, NULL,
+                            (struct store_meta){.applied_index = shard->last.index,
+                                                .applied_term = shard->last.term,
+                                                .members = buf_bytes(&run->members)});
+    if (!shard->needs_copy)
+        return true;
+    struct recover_options reading = *run->options;
+    struct meta meta = {0};
+    bool is_converted;
+    reading.kv = reading.other_kv;
+    struct kv *kv = recover_open_rows(&reading, run->plan, shard->source->dir, id, &meta,
+                                      &is_converted, run->error);
+    bool is_ok = kv != NULL && replace_rows(run, id, kv, meta_to_store_meta(&meta));
+    if (kv != NULL)
+        kv->ops->close(kv);
+    meta_free(&meta);
+    return is_ok;
+}
+
 static bool complete_split(struct run *run, struct store *store)
 {
     if (!store_holds_split(store))
@@ -144,8 +229,9 @@ static bool end_prepared_participants(struct run *run, struct kv *kv, struct buf
     struct settle_outcomes outcomes = {find_outcome, run->plan->transactions};
     struct stored_rows stored;
     stored_rows_init(&stored, kv);
-    const char *error =
-        run->plan->shard_count == 1 ? NULL : settle_append_rows(&stored.source, outcomes, rows);
+    const char *error = run->plan->table.shard_count == 1
+                            ? NULL
+                            : settle_append_rows(&stored.source, outcomes, rows);
     if (error != NULL)
         buf_append_string(run->error, error);
     stored_rows_fini(&stored);
@@ -169,8 +255,8 @@ static bool convert_rows(struct run *run, uint32_t id)
 {
     struct meta meta = {0};
     bool is_converted;
-    struct kv *kv =
-        recover_open_rows(run->options, run->plan, id, &meta, &is_converted, run->error);
+    struct kv *kv = recover_open_rows(run->options, run->plan, run->options->dir, id, &meta,
+                                      &is_converted, run->error);
     struct buf rows = {0};
     bool is_ok = kv != NULL && end_prepared_participants(run, kv, &rows);
     if (is_ok) {
@@ -196,8 +282,8 @@ static bool delete_decisions(struct run *run, uint32_t id)
     struct meta meta = {0};
     struct buf rows = {0};
     bool is_converted;
-    struct kv *kv =
-        recover_open_rows(run->options, run->plan, id, &meta, &is_converted, run->error);
+    struct kv *kv = recover_open_rows(run->options, run->plan, run->options->dir, id, &meta,
+                                      &is_converted, run->error);
     bool is_ok = kv != NULL &&
                  recover_list_rows(kv, ROW_KIND_DECISION, ROW_DELETE, &rows, run->error) &&
                  recover_list_rows(kv, ROW_KIND_DEPENDENCY, ROW_DELETE, &rows, run->error);
@@ -216,15 +302,15 @@ static bool delete_decisions(struct run *run, uint32_t id)
 static bool convert_shards(struct run *run)
 {
     const struct recover_plan *plan = run->plan;
-    for (uint32_t id = 0; id < plan->shard_count; id++) {
+    for (uint32_t id = 0; id < plan->table.shard_count; id++) {
         for (uint64_t at = plan->shards[id].applied_index; at < plan->shards[id].last.index; at++)
             run->total_size += recover_entry(plan, id, at + 1)->size;
     }
-    for (uint32_t id = 0; id < plan->shard_count; id++) {
-        if (!complete_rows(run, id) || !convert_rows(run, id))
+    for (uint32_t id = 0; id < plan->table.shard_count; id++) {
+        if (!fetch_rows(run, id) || !complete_rows(run, id) || !convert_rows(run, id))
             return false;
     }
-    for (uint32_t id = 0; id < plan->shard_count && plan->shard_count > 1; id++) {
+    for (uint32_t id = 0; id < plan->table.shard_count && plan->table.shard_count > 1; id++) {
         if (!delete_decisions(run, id))
             return false;
     }
@@ -257,7 +343,7 @@ static bool write_log(struct run *run, const char *dir)
 {
     const struct recover_plan *plan = run->plan;
     struct wal_options options = {.dir = dir,
-                                  .group_count = plan->shard_count,
+                                  .group_count = plan->table.shard_count,
                                   .segment_size = SEGMENT_SIZE,
                                   .store_id = plan->next.store_id};
     struct wal_position *starts = mem_alloc(options.group_count * sizeof(*starts));

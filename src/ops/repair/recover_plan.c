@@ -1,4 +1,4 @@
-/* Reads a data directory, and finds out what a recovery keeps. */
+/* Reads the data directories, and finds out what a recovery keeps. */
 #include <stdio.h>
 
 #include "base/codec/cluster_id.h"
@@ -8,13 +8,10 @@
 #include "base/util/mem.h"
 #include "base/util/prng.h"
 #include "fsm/store/generation.h"
-#include "ops/repair/files.h"
 #include "ops/repair/quarantine.h"
 #include "ops/repair/recover_internal.h"
 #include "ops/repair/stored_rows.h"
-#include "raft/wal/format.h"
 #include "raft/wal/journal.h"
-#include "raft/wal/scan.h"
 #include "router/slots/slot_map.h"
 
 /* ---- the identities ---- */
@@ -38,96 +35,32 @@ static void draw_next_identity(const struct recover_options *options, struct rec
     };
 }
 
+bool recover_read_identity(struct disk *disk, const char *dir, struct identity *out,
+                           struct buf *error)
+{
+    enum identity_err err = identity_read(disk, dir, out, error);
+    if (err == IDENTITY_ABSENT)
+        buf_printf(error, "%s has no file " IDENTITY_FILE, dir);
+    if (err != IDENTITY_OK || journal_report_presence(disk, dir, error))
+        return false;
+    if (out->cluster_id == 0 || out->shards == 0 || out->shards > SLOT_TABLE_SHARDS_MAX) {
+        buf_printf(error, "%s has no data: the node has not joined a cluster", dir);
+        return false;
+    }
+    return true;
+}
+
 static bool read_identities(const struct recover_options *options, struct recover_plan *plan,
                             struct buf *error)
 {
-    enum identity_err err = identity_read(options->disk, options->dir, &plan->old, error);
-    if (err == IDENTITY_ABSENT)
-        buf_printf(error, "%s has no file " IDENTITY_FILE, options->dir);
-    if (err != IDENTITY_OK || journal_report_presence(options->disk, options->dir, error))
+    if (!recover_read_identity(options->disk, options->dir, &plan->old, error))
         return false;
-    if (plan->old.cluster_id == 0 || plan->old.shards == 0 ||
-        plan->old.shards > SLOT_TABLE_SHARDS_MAX) {
-        buf_printf(error, "%s has no data: the node has not joined a cluster", options->dir);
-        return false;
-    }
-    err =
+    enum identity_err err =
         identity_read_named(options->disk, options->dir, RECOVER_IDENTITY_FILE, &plan->next, error);
     plan->is_resumed = err == IDENTITY_OK;
     if (err == IDENTITY_ABSENT)
         draw_next_identity(options, plan);
     return err == IDENTITY_OK || err == IDENTITY_ABSENT;
-}
-
-/* ---- the log ---- */
-
-/* A place in the log: the end of a batch. */
-struct log_end {
-    uint64_t segment, offset;
-};
-
-static enum wal_err scan_segment(struct disk *disk, struct wal_scan *scan, const char *name,
-                                 struct log_end end, struct buf *error)
-{
-    uint64_t number;
-    if (!wal_parse_segment_name(name, &number) || number > end.segment)
-        return WAL_OK;
-    struct buf content = {0};
-    char *path = path_new(scan->dir, name);
-    enum wal_err err = WAL_DISK;
-    if (repair_check(disk_read_file(disk, path, &content), path, error)) {
-        if (number == end.segment && content.size > end.offset)
-            content.size = (size_t)end.offset;
-        err = wal_scan_segment(scan, number, buf_bytes(&content), error);
-    }
-    mem_free(path);
-    buf_free(&content);
-    return err;
-}
-
-/* Reads the log up to *end into plan->log. Sets *end to the end of the last valid batch. */
-static enum wal_err scan_log(struct disk *disk, const char *dir, struct recover_plan *plan,
-                             struct log_end *end, struct buf *error)
-{
-    struct buf names = {0};
-    struct wal_scan scan;
-    enum disk_err listed = disk->ops->list_dir(disk, dir, &names);
-    enum wal_err err =
-        listed == DISK_ABSENT || repair_check(listed, dir, error) ? WAL_OK : WAL_DISK;
-    wal_scan_init(&scan, dir, plan->old.store_id);
-    for (const char *at = NULL; err == WAL_OK && (at = path_next_name(&names, at)) != NULL;)
-        err = scan_segment(disk, &scan, at, *end, error);
-    if (err == WAL_OK)
-        err = wal_scan_finish(&scan, error);
-    if (err == WAL_OK && scan.expected == 0) {
-        buf_printf(error, "%s: the log is missing", dir);
-        err = WAL_GONE;
-    }
-    if (err == WAL_OK)
-        plan->log = wal_replay_move_to_recovery(&scan.replay);
-    *end = (struct log_end){scan.segment, scan.end};
-    wal_scan_fini(&scan);
-    buf_free(&names);
-    return err;
-}
-
-/* Reads the log, or its part before the first damage. Other errors end the recovery, because the
- * entries may be readable later, or by another version. */
-static bool read_log(const struct recover_options *options, struct recover_plan *plan,
-                     struct buf *error)
-{
-    char *dir = path_new(options->dir, "wal");
-    struct buf ignored = {0};
-    struct log_end end = {UINT64_MAX, UINT64_MAX};
-    enum wal_err err = scan_log(options->disk, dir, plan, &end, &plan->log_damage);
-    if (err == WAL_DAMAGED)
-        err = scan_log(options->disk, dir, plan, &end, &ignored);
-    bool is_ok = err == WAL_OK || err == WAL_DAMAGED || err == WAL_GONE;
-    if (!is_ok)
-        buf_append(error, buf_bytes(&plan->log_damage));
-    buf_free(&ignored);
-    mem_free(dir);
-    return is_ok;
 }
 
 /* ---- the rows ---- */
@@ -155,10 +88,10 @@ static bool read_meta(const struct recover_plan *plan, struct kv *kv, const char
 }
 
 struct kv *recover_open_rows(const struct recover_options *options, const struct recover_plan *plan,
-                             uint32_t shard, struct meta *meta, bool *is_converted,
-                             struct buf *error)
+                             const char *data_dir, uint32_t shard, struct meta *meta,
+                             bool *is_converted, struct buf *error)
 {
-    char *shard_dir = recover_shard_dir(options->dir, shard), name[GENERATION_NAME_SIZE];
+    char *shard_dir = recover_shard_dir(data_dir, shard), name[GENERATION_NAME_SIZE];
     struct generation_dir dir = {.path = shard_dir, .disk = options->disk, .env = options->kv};
     struct buf path = {0};
     struct kv *kv = NULL;
@@ -223,8 +156,6 @@ struct planner {
     const struct recover_options *options;
     struct recover_plan *plan;
     struct buf *error;
-    bool has_read_log;
-    struct slot_table table; /* the newest one that was found */
     struct finding found[SLOT_TABLE_SHARDS_MAX];
 };
 
@@ -234,8 +165,8 @@ static bool note_table(struct planner *planner, uint32_t id, struct bytes value)
     if (!slot_table_decode(value, &table) || id >= table.shard_count)
         return false;
     planner->found[id].slots = table.ranges[id];
-    if (table.shard_count > planner->table.shard_count)
-        planner->table = table;
+    if (table.shard_count > planner->plan->table.shard_count)
+        planner->plan->table = table;
     return true;
 }
 
@@ -245,7 +176,7 @@ static bool note_split(struct planner *planner, uint32_t id, struct bytes value)
     const struct recover_shard *parent = &planner->plan->shards[id];
     struct pending_split split;
     if (!pending_split_decode(value, &split) || split.child <= id ||
-        split.child >= planner->table.shard_count)
+        split.child >= planner->plan->table.shard_count)
         return false;
     if (split.index != parent->last.index || parent->is_converted)
         return true;
@@ -253,7 +184,9 @@ static bool note_split(struct planner *planner, uint32_t id, struct bytes value)
     child->clone = *parent;
     child->clone.applied_index = split.index;
     child->clone.needs_clone = true;
-    child->slots = planner->table.ranges[split.child];
+    child->clone.needs_copy = false;
+    child->clone.source = &planner->plan->sources[0];
+    child->slots = planner->plan->table.ranges[split.child];
     return true;
 }
 
@@ -294,13 +227,35 @@ static bool take_clone(struct planner *planner, uint32_t id)
 {
     struct recover_plan *plan = planner->plan;
     const struct recover_shard *clone = &planner->found[id].clone;
-    const struct wal_group_state *group =
-        plan->log == NULL ? NULL : wal_recovery_group(plan->log, id);
-    if (!clone->needs_clone ||
-        (group != NULL && group->base.index + group->entry_count > clone->last.index))
+    if (!clone->needs_clone)
         return false;
+    for (size_t i = 0; i < plan->source_count; i++) {
+        const struct wal_recovery *log = plan->sources[i].log;
+        const struct wal_group_state *group = log == NULL ? NULL : wal_recovery_group(log, id);
+        if (group != NULL && group->base.index + group->entry_count > clone->last.index)
+            return false;
+    }
     plan->shards[id] = *clone;
     planner->found[id].is_installed = true;
+    buf_clear(planner->error);
+    return true;
+}
+
+/* Every node has shard 0, and the other shards cannot be used without its catalog. */
+static bool take_nothing(struct planner *planner, uint32_t id)
+{
+    struct slot_range slots = planner->plan->table.ranges[id];
+    if (id == 0)
+        return refuse_shard(id, "the rows cannot be read", planner->error);
+    if (!planner->options->accepts_missing) {
+        (void)refuse_shard(id, "the rows cannot be read", planner->error);
+        buf_printf(planner->error,
+                   "; --with adds directories, and --accept-missing gives up the slots %u-%u",
+                   slots.first, slots.last);
+        return false;
+    }
+    planner->plan->shards[id] =
+        (struct recover_shard){.last = {1, 1}, .applied_index = 1, .is_missing = true};
     buf_clear(planner->error);
     return true;
 }
@@ -308,22 +263,18 @@ static bool take_clone(struct planner *planner, uint32_t id)
 static bool read_position(struct planner *planner, uint32_t id)
 {
     struct recover_plan *plan = planner->plan;
+    struct recover_shard *shard = &plan->shards[id];
     struct meta meta = {0};
-    struct kv *kv = recover_open_rows(planner->options, plan, id, &meta,
-                                      &plan->shards[id].is_converted, planner->error);
-    bool is_ok = kv == NULL ? take_clone(planner, id) : read_rows(planner, id, kv, &meta);
+    const char *dir = shard->needs_copy ? shard->source->dir : planner->options->dir;
+    struct kv *kv = recover_open_rows(planner->options, plan, dir, id, &meta, &shard->is_converted,
+                                      planner->error);
+    bool is_ok = kv == NULL ? take_clone(planner, id) || take_nothing(planner, id)
+                            : read_rows(planner, id, kv, &meta) ||
+                                  refuse_shard(id, "the rows cannot be read", planner->error);
     if (kv != NULL)
         kv->ops->close(kv);
     meta_free(&meta);
-    return is_ok || refuse_shard(id, "the rows cannot be read", planner->error);
-}
-
-static bool log_has(const struct wal_group_state *group, struct wal_position position)
-{
-    if (position.index <= group->base.index)
-        return position.index == group->base.index && position.term == group->base.term;
-    uint64_t at = position.index - group->base.index - 1;
-    return at < group->entry_count && group->entries[at]->term == position.term;
+    return is_ok;
 }
 
 static bool note_split_entry(struct planner *planner, uint32_t id, struct bytes rows)
@@ -357,11 +308,11 @@ static bool add_entry(struct planner *planner, uint32_t id, const struct entry *
 static bool compare_with_log(struct planner *planner, uint32_t id)
 {
     struct recover_plan *plan = planner->plan;
-    const struct wal_group_state *group = wal_recovery_group(plan->log, id);
     const struct recover_shard *shard = &plan->shards[id];
+    const struct wal_group_state *group = wal_recovery_group(shard->source->log, id);
     if (shard->last.index < group->flushed.index)
         return refuse_shard(id, "rows are lost, because LevelDB is behind the log", planner->error);
-    if (!log_has(group, shard->last)) {
+    if (recover_find_log(shard->source, id, shard->last) == NULL) {
         /* After a snapshot, the rows are newer than the whole log. An interrupted run may have
          * flushed entries that were only in the page cache. */
         if (!planner->found[id].is_installed && !plan->is_resumed && plan->log_damage.size == 0)
@@ -375,62 +326,89 @@ static bool compare_with_log(struct planner *planner, uint32_t id)
     return true;
 }
 
-/* Also reads the entries that are flushed, because they may have deleted a D row. */
-static void survey_log(struct recover_plan *plan, uint32_t id)
+/* Also reads the entries that are flushed, because they may have deleted a D row. It uses all logs
+ * that fit, so that a repeated run finds the same outcomes. */
+static void survey_logs(struct recover_plan *plan, uint32_t id)
 {
     const struct recover_shard *shard = &plan->shards[id];
     struct txn_unseen unseen = {shard->last.index, shard->stamp_us};
-    if (plan->log != NULL && log_has(wal_recovery_group(plan->log, id), shard->last))
-        unseen.index = wal_recovery_group(plan->log, id)->base.index;
-    for (uint64_t index = shard->last.index; index > unseen.index; index--) {
-        const struct entry *entry = recover_entry(plan, id, index);
-        if (entry->kind != ENTRY_ROWS || entry->size < ENTRY_STAMP_SIZE)
-            continue;
-        unseen.time_us = entry_stamp_us(entry);
-        txn_survey_add_rows(plan->transactions, id, entry_stamp_us(entry), entry_rows(entry));
+    for (size_t i = 0; i < plan->source_count && !shard->is_missing; i++) {
+        const struct wal_group_state *group = recover_find_log(&plan->sources[i], id, shard->last);
+        for (; group != NULL && unseen.index > group->base.index; unseen.index--) {
+            const struct entry *entry = group->entries[unseen.index - group->base.index - 1];
+            if (entry->kind != ENTRY_ROWS || entry->size < ENTRY_STAMP_SIZE)
+                continue;
+            unseen.time_us = entry_stamp_us(entry);
+            txn_survey_add_rows(plan->transactions, id, unseen.time_us, entry_rows(entry));
+        }
     }
     if (unseen.index == 0)
         unseen.time_us = 0;
-    txn_survey_set_shard(plan->transactions, id, unseen);
+    txn_survey_set_shard(plan->transactions, id,
+                         shard->is_missing ? (struct txn_unseen){0, UINT64_MAX} : unseen);
 }
 
 static bool plan_shard(struct planner *planner, uint32_t id)
 {
-    struct recover_plan *plan = planner->plan;
-    if (!read_position(planner, id))
+    const struct recover_shard *shard = &planner->plan->shards[id];
+    if (!recover_choose_source(planner->options, planner->plan, id, planner->error) ||
+        !read_position(planner, id))
         return false;
-    if (!plan->shards[id].is_converted && !planner->has_read_log) {
-        planner->has_read_log = true;
-        if (!read_log(planner->options, plan, planner->error))
-            return false;
-    }
-    if (plan->log != NULL && !plan->shards[id].is_converted && !compare_with_log(planner, id))
+    if (shard->is_missing || shard->is_converted)
+        return true;
+    if (shard->source->log != NULL && !compare_with_log(planner, id))
         return false;
-    return plan->shards[id].last.index > 0 ||
+    return shard->last.index > 0 ||
            refuse_shard(id, "this node has none of its data", planner->error);
+}
+
+/* Otherwise the children of a missing shard would not be found. */
+static void read_table_of_last_child(struct planner *planner, const char *dir)
+{
+    struct recover_plan *plan = planner->plan;
+    struct buf value = {0}, ignored = {0};
+    struct slot_table table;
+    for (uint32_t id = SLOT_TABLE_SHARDS_MAX - 1; id >= plan->table.shard_count; id--) {
+        struct meta meta = {0};
+        bool is_converted, exists;
+        struct kv *kv =
+            recover_open_rows(planner->options, plan, dir, id, &meta, &is_converted, &ignored);
+        if (kv != NULL &&
+            kv->ops->get(kv, NULL, SPLIT_SLOTS_KEY, &value, &exists, &ignored) == KV_OK && exists &&
+            slot_table_decode(buf_bytes(&value), &table) && table.shard_count > id)
+            plan->table = table;
+        if (kv != NULL)
+            kv->ops->close(kv);
+        meta_free(&meta);
+        buf_clear(&ignored);
+    }
+    buf_free(&value);
+    buf_free(&ignored);
 }
 
 /* A child has a higher id than its parent, so the table grows ahead of the loop. */
 static bool plan_shards(struct planner *planner)
 {
     struct recover_plan *plan = planner->plan;
-    struct slot_table *table = &planner->table;
+    struct slot_table *table = &planner->plan->table;
     table->shard_count = (uint32_t)plan->old.shards;
     for (uint32_t id = 0; id < table->shard_count; id++)
         planner->found[id].slots = table->ranges[id] =
             slot_map_initial_range(table->shard_count, id);
+    for (size_t i = 0; i < plan->source_count; i++)
+        read_table_of_last_child(planner, plan->sources[i].dir);
     for (uint32_t id = 0; id < table->shard_count; id++) {
         if (!plan_shard(planner, id))
             return false;
     }
-    plan->shard_count = table->shard_count;
-    plan->transactions = txn_survey_new(plan->shard_count);
-    for (uint32_t id = 0; id < plan->shard_count; id++) {
-        if (planner->found[id].slots.last != table->ranges[id].last) /* L14 */
+    plan->transactions = txn_survey_new(plan->table.shard_count);
+    for (uint32_t id = 0; id < plan->table.shard_count; id++) {
+        if (!plan->shards[id].is_missing &&
+            planner->found[id].slots.last != table->ranges[id].last) /* L14 */
             return refuse_shard(id, "this node has missed its last split", planner->error);
         txn_survey_add_rows(plan->transactions, id, 0,
                             buf_bytes(&planner->found[id].transaction_rows));
-        survey_log(plan, id);
+        survey_logs(plan, id);
     }
     txn_survey_finish(plan->transactions);
     return true;
@@ -442,7 +420,7 @@ bool recover_make_plan(const struct recover_options *options, struct recover_pla
     *plan = (struct recover_plan){0};
     /* The next start would set the recovered files aside, and some may have been moved already. */
     if (!quarantine_check_is_finished(options->disk, options->dir, error) ||
-        !read_identities(options, plan, error))
+        !read_identities(options, plan, error) || !recover_open_sources(options, plan, error))
         return false;
     plan->shards = mem_zero(SLOT_TABLE_SHARDS_MAX * sizeof(*plan->shards));
     struct planner *planner = mem_zero(sizeof(*planner));
@@ -450,7 +428,7 @@ bool recover_make_plan(const struct recover_options *options, struct recover_pla
     planner->plan = plan;
     planner->error = error;
     bool is_ok = plan_shards(planner);
-    for (uint32_t id = 0; id < planner->table.shard_count; id++)
+    for (uint32_t id = 0; id < planner->plan->table.shard_count; id++)
         buf_free(&planner->found[id].transaction_rows);
     mem_free(planner);
     return is_ok;
@@ -458,7 +436,9 @@ bool recover_make_plan(const struct recover_options *options, struct recover_pla
 
 void recover_plan_free(struct recover_plan *plan)
 {
-    wal_recovery_free(plan->log);
+    for (size_t i = 0; i < plan->source_count; i++)
+        wal_recovery_free(plan->sources[i].log);
+    mem_free(plan->sources);
     txn_survey_free(plan->transactions);
     mem_free(plan->shards);
     buf_free(&plan->log_damage);

@@ -143,7 +143,8 @@ struct raft_peer {
 /* returns NULL if the node is not a member */
 struct raft_peer *raft_peer_find(struct raft *raft, raft_node id);
 /* Updates `peers` after a change of the members. Peers that remain keep their state. */
-void raft_update_peers(struct raft *raft);
+void raft_update_peers(struct raft *raft); /* invalidates all pointers to peers */
+void raft_free_peers(struct raft *raft);
 void raft_reset_peers(struct raft *raft);
 void raft_peer_start_probe(struct raft_peer *peer, raft_index next);
 void raft_peer_start_replication(struct raft_peer *peer);
@@ -180,8 +181,8 @@ struct raft_answer {
 struct raft_outbox {
     struct raft_answer answers[RAFT_ANSWERS_MAX];
     uint32_t answer_count;
-    struct raft_message messages[RAFT_MESSAGES_MAX];
-    uint32_t message_count;
+    struct raft_message *messages;
+    uint32_t message_count, message_capacity;
 };
 
 /* What a follower has received from its leader, and what it has yet to report. */
@@ -261,8 +262,8 @@ struct raft {
     /* The configuration before `membership`. It is committed, because the leader proposes a change
      * only after the previous one is committed (members.c). */
     struct raft_membership membership_before;
-    struct raft_peer peers[RAFT_MEMBERS_MAX]; /* in the order of membership; includes this node */
-    raft_index *windows;                      /* the memory for the `window` of each peer */
+    struct raft_peer *peers; /* in the order of membership; includes this node */
+    uint32_t peer_count;
 
     uint64_t election_deadline_us;
     /* Whether a leader has sent a message since the start; contact_us is the time of the last one.

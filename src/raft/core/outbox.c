@@ -1,5 +1,6 @@
 /* The messages of the current raft_ready, and the answers that wait until term and vote are
  * durable. */
+#include "base/util/mem.h"
 #include "raft/core/internal.h"
 
 /* Returns the place for an answer, or NULL if the list is full. A newer answer replaces an older
@@ -33,14 +34,22 @@ void raft_queue_answer(struct raft *raft, const struct raft_message *answer)
     raft->is_dirty = true;
 }
 
-/* The number of messages in one raft_ready has an upper bound: all answers, and for each other
- * member an append, a heartbeat or vote request, an INSTALL and a TIMEOUT_NOW. */
-_Static_assert(RAFT_ANSWERS_MAX + 4 * (RAFT_MEMBERS_MAX - 1) + 1 <= RAFT_MESSAGES_MAX,
-               "the outbox holds what one ready can send");
+/* One raft_ready has at most all answers, and for each other member an append, a heartbeat or vote
+ * request, an INSTALL and a TIMEOUT_NOW. */
+static void reserve_messages(struct raft *raft)
+{
+    struct raft_outbox *outbox = &raft->outbox;
+    uint32_t count = outbox->answer_count + 4 * raft->peer_count + 1;
+    if (count <= outbox->message_capacity)
+        return;
+    mem_free(outbox->messages);
+    outbox->messages = mem_alloc(count * sizeof(*outbox->messages));
+    outbox->message_capacity = count;
+}
 
 struct raft_message *raft_add_message(struct raft *raft, enum raft_message_kind kind, raft_node to)
 {
-    ASSERT(raft->in_ready && raft->outbox.message_count < RAFT_MESSAGES_MAX);
+    ASSERT(raft->in_ready && raft->outbox.message_count < raft->outbox.message_capacity);
     ASSERT(to != 0 && to != raft->config.id);
     struct raft_message *message = &raft->outbox.messages[raft->outbox.message_count++];
     *message = (struct raft_message){
@@ -56,13 +65,14 @@ struct raft_message *raft_add_message(struct raft *raft, enum raft_message_kind 
  * The others stay in the list (thesis 3.8). */
 void raft_begin_messages(struct raft *raft)
 {
+    reserve_messages(raft);
     raft->outbox.message_count = 0;
     ASSERT(raft->in_ready && raft->hard_stored <= raft->hard_generation);
     uint32_t held = 0;
     for (uint32_t i = 0; i < raft->outbox.answer_count; i++) {
         const struct raft_answer *answer = &raft->outbox.answers[i];
         if (answer->hard_generation <= raft->hard_stored) {
-            ASSERT(raft->outbox.message_count < RAFT_MESSAGES_MAX);
+            ASSERT(raft->outbox.message_count < raft->outbox.message_capacity);
             raft->outbox.messages[raft->outbox.message_count++] = answer->message;
         } else {
             raft->outbox.answers[held++] = *answer;

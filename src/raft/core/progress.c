@@ -10,6 +10,7 @@
  * next entry to send. In PROBE, the leader sends one append at a time to find the last entry that
  * both logs have in common. In REPLICATE, it sends further appends without waiting for the answers.
  * The window contains the last index of each unanswered append. */
+#include "base/util/mem.h"
 #include "raft/core/internal.h"
 
 struct raft_peer *raft_peer_find(struct raft *raft, raft_node id)
@@ -122,21 +123,11 @@ void raft_reset_peers(struct raft *raft)
         reset_peer(raft, &raft->peers[i]);
 }
 
-/* Returns the memory of a window that no peer uses. raft_new has allocated one window for each
- * possible member, and a peer keeps its window for as long as it is a member. */
-static raft_index *find_unused_window(const struct raft *raft, const struct raft_peer *peers,
-                                      uint32_t count)
+void raft_free_peers(struct raft *raft)
 {
-    ASSERT(count <= RAFT_MEMBERS_MAX);
-    for (uint32_t slot = 0; slot < RAFT_MEMBERS_MAX; slot++) {
-        raft_index *window = raft->windows + (size_t)slot * raft->config.inflight_max;
-        bool is_used = false;
-        for (uint32_t i = 0; i < count; i++)
-            is_used = is_used || peers[i].window == window;
-        if (!is_used)
-            return window;
-    }
-    UNREACHABLE();
+    for (uint32_t i = 0; i < raft->peer_count; i++)
+        mem_free(raft->peers[i].window);
+    mem_free(raft->peers);
 }
 
 /* Rebuilds `peers` in the order of the newest configuration. Members that remain keep their state,
@@ -144,25 +135,26 @@ static raft_index *find_unused_window(const struct raft *raft, const struct raft
 void raft_update_peers(struct raft *raft)
 {
     const struct raft_members *members = &raft->membership.members;
-    struct raft_peer known[RAFT_MEMBERS_MAX];
-    ASSERT(members->count <= RAFT_MEMBERS_MAX);
-    for (uint32_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
-        known[i] = raft->peers[i];
-        raft->peers[i] = (struct raft_peer){0};
-    }
-    for (uint32_t i = 0; i < members->count; i++)
-        for (uint32_t j = 0; j < RAFT_MEMBERS_MAX; j++)
-            if (known[j].id == members->at[i].id)
-                raft->peers[i] = known[j];
+    struct raft_peer *peers =
+        members->count == 0 ? NULL : mem_zero(members->count * sizeof(*peers));
     for (uint32_t i = 0; i < members->count; i++) {
-        struct raft_peer *peer = &raft->peers[i];
+        struct raft_peer *peer = &peers[i];
+        for (uint32_t j = 0; j < raft->peer_count; j++) {
+            if (raft->peers[j].id == members->at[i].id) {
+                *peer = raft->peers[j];
+                raft->peers[j].window = NULL;
+            }
+        }
         peer->is_voter = members->at[i].is_voter;
         if (peer->id != 0)
             continue;
         peer->id = members->at[i].id;
-        peer->window = find_unused_window(raft, raft->peers, members->count);
+        peer->window = mem_alloc(raft->config.inflight_max * sizeof(*peer->window));
         reset_peer(raft, peer);
     }
+    raft_free_peers(raft);
+    raft->peers = peers;
+    raft->peer_count = members->count;
 }
 
 /* Ends the catch-up round of a peer if the peer has stored everything that the log contained when
@@ -236,8 +228,8 @@ raft_index raft_peer_repair_index(const struct raft *raft, const struct raft_pee
                                                        : peer->diverged_last + 1;
 }
 
-/* `sorted` has the values of the voters in descending order. Insertion sort is fast enough for at
- * most nine values. */
+/* `sorted` has the values of the voters in descending order. Insertion sort is fast enough,
+ * because a group with many writes has few voters. */
 uint64_t raft_find_quorum_value(const struct raft *raft, raft_peer_value_fn *value, uint64_t own)
 {
     ASSERT(raft->membership.members.count <= RAFT_MEMBERS_MAX);

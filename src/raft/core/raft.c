@@ -79,7 +79,6 @@ struct raft *raft_new(const struct raft_config *config, const struct raft_restor
     raft->is_electable = true;
     raft->is_dirty = true;
     raft->role_changed = true;
-    raft->windows = mem_alloc(sizeof(raft_index) * RAFT_MEMBERS_MAX * config->inflight_max);
     restore_state(raft, restored);
     raft_restart_election_timer(raft);
     if (raft_is_lone_voter(raft))
@@ -93,7 +92,8 @@ void raft_free(struct raft *raft)
     if (raft == NULL)
         return;
     raft_log_fini(&raft->log);
-    mem_free(raft->windows);
+    raft_free_peers(raft);
+    mem_free(raft->outbox.messages);
     mem_free(raft);
 }
 

@@ -45,9 +45,7 @@ typedef uint64_t raft_term;  /* 0 before the first election */
 typedef uint64_t raft_node;  /* a member; see RAFT_REPLACE for a new disk; 0: no node */
 
 enum {
-    RAFT_MEMBERS_MAX = 9, /* voters and learners; adding another returns RAFT_FULL */
-    /* The maximum number of messages in one raft_ready. */
-    RAFT_MESSAGES_MAX = 80,
+    RAFT_MEMBERS_MAX = 64,      /* voters and learners; adding another returns RAFT_FULL */
     RAFT_HEALTH_LEVEL_MAX = 15, /* see raft_set_health_level */
     RAFT_PADDING_MAX = 1 << 18, /* see raft_padding_count */
 };
@@ -349,10 +347,9 @@ struct raft_ready {
 
 struct raft;
 
-/* Creates the Raft core of one member. It needs about 13 KiB and 72 bytes * inflight_max. Only its
- * table of terms grows later, by 16 bytes for each term in the log. Asserts that the fields of
- * `restored` are in the documented ranges, so the caller must first verify what it has read from
- * disk. */
+/* Creates the Raft core of one member. It needs about 12 KiB, for each member 8 bytes *
+ * inflight_max, and 16 bytes for each term in the log. Asserts that the fields of `restored` are in
+ * the documented ranges, so the caller must first verify what it has read from disk. */
 struct raft *raft_new(const struct raft_config *config, const struct raft_restored *restored,
                       uint64_t now_us);
 void raft_free(struct raft *raft); /* NULL is legal */

@@ -30,6 +30,22 @@ bool shard_is_flushed_or_held(const struct shard *shard)
     return fsm_is_flushed_or_held(&shard->fsm);
 }
 
+void shard_expect_split(struct shard *shard, bool is_expected)
+{
+    store_expect_split(shard->fsm.store, is_expected);
+    shard_request_turn(shard);
+}
+
+bool shard_split_needs_flush(const struct shard *shard)
+{
+    return store_split_needs_flush(shard->fsm.store);
+}
+
+bool shard_can_split_quickly(const struct shard *shard)
+{
+    return store_can_split_quickly(shard->fsm.store);
+}
+
 bool shard_can_clone(const struct shard *shard)
 {
     return store_can_clone(shard->fsm.store);

@@ -170,7 +170,8 @@ static void check_space_of_voters(struct health *health)
         memcpy(health->quorum_error, START, sizeof(START));
         health->lacks_quorum_space =
             !append_sick_voters(shard, HEALTH_FULL, HEALTH_FULL, health->quorum_error);
-        return; /* All shards of a node share its disk. */
+        if (health->lacks_quorum_space)
+            return;
     }
 }
 

@@ -66,18 +66,19 @@ static uint64_t find_room(const struct health *health, const struct space_report
 }
 
 /* Returns the largest size for which the other voters of some majority have room. */
-static uint64_t find_room_of_majority(const struct health *health)
+static uint64_t find_room_of_majority(const struct health *health, const struct members *members)
 {
-    const struct members *members = shard_members(replicas_get(health->subjects.replicas, 0));
+    const struct members *all = shard_members(replicas_get(health->subjects.replicas, 0));
     uint64_t rooms[RAFT_MEMBERS_MAX]; /* in descending order */
     uint32_t voters = 0, count = 0;
     for (uint32_t i = 0; i < members->count; i++) {
-        const struct member *member = &members->at[i];
+        const struct member *member = &members->at[i], *known = members_find(all, member->node);
         voters += member->is_voter;
-        if (!member->is_voter || member->node == health_node_id(health) ||
+        if (!member->is_voter || known == NULL || member->node == health_node_id(health) ||
             !health_is_in_contact(health, member->node))
             continue;
-        uint64_t room = find_room(health, &health->voter_space.reports[i], member->node);
+        uint64_t room =
+            find_room(health, &health->voter_space.reports[known - all->at], member->node);
         uint32_t at = count++;
         for (; at > 0 && rooms[at - 1] < room; at--)
             rooms[at] = rooms[at - 1];
@@ -91,8 +92,13 @@ size_t health_change_size_max(const struct health *health)
 {
     enum { SIZE_MIN = 2 << 20 }; /* If not even this fits, all writes are about to be refused. */
     uint64_t size = space_change_size_max(health);
-    if (health->now_us < health->voter_space.valid_us) {
-        uint64_t room = find_room_of_majority(health);
+    for (uint32_t id = 0; health->now_us < health->voter_space.valid_us &&
+                          id < health->subjects.replicas->shard_count;
+         id++) {
+        const struct shard *shard = replicas_get(health->subjects.replicas, id);
+        if (shard_lead_term(shard) == 0)
+            continue;
+        uint64_t room = find_room_of_majority(health, shard_members(shard));
         size = room < size ? room : size;
     }
     return size == UINT64_MAX ? 0 : size > SIZE_MIN ? (size_t)size : SIZE_MIN;

@@ -12,7 +12,7 @@
 #include "base/util/buf.h"
 #include "base/util/log.h"
 
-enum { RPC_NODES_MAX = 32 }; /* maximum number of linked nodes */
+enum { RPC_NODES_MAX = 96 }; /* maximum number of linked nodes */
 
 /* The numbers are part of the format. base/net/PEER.md describes each request and its answer. */
 enum rpc_kind {

@@ -59,6 +59,7 @@ async function fillResources(body) {
 function replica(shard, { node, state }) {
   if (shard.leader === node) return h("span.leader", "Leader");
   const follower = shard.followers.find((candidate) => candidate.node === node);
+  if (!follower && shard.followers.length > 0) return muted("–"); // The node is no member of this shard.
   const lag = follower?.lag > 0 && muted(` ${counted(follower.lag, "entry", "entries")} behind`);
   if (state === "down") return [status("critical", "Down"), lag];
   if (!follower) return muted("unknown");

@@ -133,7 +133,7 @@ static void put_nodes(struct buf *text, int count)
     buf_append_u8(text, 0);
 }
 
-static void nine_nodes_are_accepted_and_ten_refused(void **state)
+static void the_number_of_nodes_is_limited(void **state)
 {
     (void)state;
     struct members members;
@@ -200,7 +200,7 @@ int main(void)
         cmocka_unit_test(ports_are_accepted_up_to_their_limits),
         cmocka_unit_test(an_ipv6_address_needs_brackets),
         cmocka_unit_test(an_ipv6_address_without_both_brackets_is_refused),
-        cmocka_unit_test(nine_nodes_are_accepted_and_ten_refused),
+        cmocka_unit_test(the_number_of_nodes_is_limited),
         cmocka_unit_test(a_host_of_255_bytes_is_accepted_and_one_of_256_refused),
         cmocka_unit_test(the_error_names_the_entry_and_the_reason),
         cmocka_unit_test(a_single_address_has_host_and_ports),
