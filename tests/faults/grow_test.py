@@ -147,9 +147,10 @@ def test_replicas_are_spread_over_zones_and_the_last_node_of_a_zone_stays():
         for nodes in holders(cluster)[1:]:
             same(sorted(zones[number] for number in nodes), ["a", "b", "c"])
         assert b"last one of its zone" in cluster.client(1)("RAFT", "REMOVE", 5)
-        remove(cluster, 2)
-        remove(cluster, 3)
-        assert b"fewer than 3 nodes" in cluster.client(1)("RAFT", "REMOVE", 4)
+        client = cluster.client(1)
+        same([client("RAFT", "REMOVE", number) for number in (2, 3)], [b"OK"] * 2)
+        assert b"fewer than 3 nodes" in client("RAFT", "REMOVE", 4)
+        wait_for(lambda: set(cluster.members(1)) == {1, 4, 5}, SECONDS, "the removals")
 
 
 def test_a_dead_node_is_replaced_after_a_delay_and_a_node_with_a_new_disk_rejoins():
@@ -224,10 +225,15 @@ def test_a_recovery_joins_the_shards_of_several_directories_or_names_the_missing
     with Cluster(5) as cluster, Server() as stranger:
         fill(cluster.client(1))
         grow(cluster)
+        placed = holders(cluster)
         cluster.kill(1)  # Its copies miss the next writes.
         late = [b"late:%d" % at for at in range(200)]
         same(cluster.client(2)("MSET", *[word for key in late for word in (key, key)]), b"OK")
-        for number in (2, 3, 4, 5):
+        cluster.kill(min(next(nodes for nodes in placed[1:] if 1 in nodes) - {1}))
+        for number in cluster.running():
+            wait_for(lambda: "lost its majority" in cluster.raft(number)["placement_obstacle"])
+            wait_for(lambda: admin("status", "--ready", "-u", url(cluster[number])).returncode == 0)
+        for number in cluster.running():
             cluster.kill(number)
         stranger.stop()
         own, *others = (cluster[number].data for number in range(1, 5))
@@ -257,3 +263,30 @@ def test_a_recovery_joins_the_shards_of_several_directories_or_names_the_missing
             client("FLUSHALL")
             fill(client)
             same(client("EXISTS", *keys), len(keys) - (b"counted" in kept))
+
+
+def test_the_changes_of_a_shard_outlive_its_replicas_and_their_restarts():
+    def write(prefix):
+        same(set(cluster.client(1).pipeline(*[("SET", f"{prefix}{at}", 1) for at in range(300)])),
+             {b"OK"})
+
+    def give_away_shards(number):
+        same(cluster.client(number)("CONFIG", "SET", "holds-shards", "no"), b"OK")
+        wait_for(lambda: shards_on_disk(cluster[number]) == {0}, SECONDS, "the deletions")
+
+    with Cluster(6) as cluster:
+        position, _ = cluster.client(1)("CHANGES", "NOW")
+        write("before")
+        grow(cluster)
+        for number in (1, 2, 3):
+            give_away_shards(number)
+        cluster.stop(3)
+        admin("inspect", cluster[3].data, code=0)
+        for number in (1, 2, 3):
+            cluster.restart(number, hard=False)  # It gets a share again.
+        wait_until_placed(cluster)
+        write("after")
+        same(cluster.client(1)("SET", "last", "v"), b"OK")
+        for number in cluster.servers:
+            same(len(read_changes(cluster.client(number), position, b"last")), 601)
+            same(cluster.info(number, "persistence")["archive_gaps"], "0")

@@ -83,7 +83,7 @@ def test_a_recovery_clones_the_rows_for_a_child_that_has_none_even_if_it_is_kill
         assert admin_json("inspect", server.data)["is_consistent"]
         step = 1
         while killed_at(step, "recover", "--dir", server.data, "--force"):
-            step += 2
+            step += 2 + step // 16  # Each killed run leaves more files, and so more steps.
         client = server.start().client()
         same(client("GETDEL", "bar"), b"after the split entry")
         check(client)
@@ -242,14 +242,15 @@ def test_no_acknowledged_write_is_lost_when_nodes_are_killed_during_splits(nodes
             check_counts(client)
 
 
-def test_a_save_continues_across_a_split():
-    with Server(rdb_key_save_delay=2000) as server, Server(start=False) as loaded:
+def test_saves_continue_across_splits():
+    with Server() as server, Server(start=False) as loaded, \
+            concurrent.futures.ThreadPoolExecutor(1) as pool:
         client = server.client()
         fill(client)
-        same(client("BGSAVE"), b"Background saving started")
-        split(client, 0)
-        same(server.info("persistence")["rdb_bgsave_in_progress"], "1")
-        wait_for(lambda: server.info("persistence")["rdb_bgsave_in_progress"] == "0", SECONDS)
+        splits = pool.submit(lambda other=server.client(): [split(other, at) for at in range(4)])
+        while not splits.done():
+            same(client("SAVE"), b"OK")
+        splits.result()
         os.makedirs(loaded.data)
         shutil.copy(os.path.join(server.data, "dump.rdb"), loaded.data)
         same_data(loaded.start().client(), client)

@@ -13,6 +13,7 @@
 #include "exec/exec.h"
 #include "ops/admin/internal.h"
 #include "ops/placement/placement.h"
+#include "raft/group/remote.h"
 #include "raft/membership/cluster_list.h"
 #include "server/access/stale_users.h"
 #include "server/request/catalog_wait.h"
@@ -273,7 +274,9 @@ void raft_transfer_leaderships(const struct cluster_state *cluster, struct call 
     uint32_t begun = 0, failed_shard = 0;
     const char *failed = NULL;
     REPLICAS_FOR_EACH(cluster->replicas, id) {
-        if (!shard_may_execute(cluster_shard(cluster, id)))
+        if (!shard_may_execute(cluster_shard(cluster, id)) ||
+            (shard_is_placed(cluster_shard(cluster, id)) &&
+             members_find(shard_members(cluster_shard(cluster, id)), to) == NULL))
             continue;
         const char *error = begin_leadership_transfer(cluster, id, to);
         begun += error == NULL;

@@ -18,6 +18,9 @@ struct archive_shard {
     struct shard *shard;
     struct archive_files files;
     struct archive_seen seen;
+    /* The wall time since which this process lacks the replica; 0: it has it. The last file then
+     * ends before this time, and may expire. */
+    uint64_t left_us;
     bool is_on;
     /* The other fields are valid while is_on (writer.c). */
     uint64_t synced_index; /* the next entry to write follows this one */

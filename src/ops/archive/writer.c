@@ -143,7 +143,9 @@ static void end_job(struct job *job)
 /* Returns a time that no entry of the shard's oldest file exceeds. */
 static uint64_t oldest_file_end_us(const struct archive_shard *as)
 {
-    return as->files.count > 1 ? as->files.at[1].id.after_us : as->synced_us;
+    if (as->files.count > 1)
+        return as->files.at[1].id.after_us;
+    return as->left_us > as->synced_us ? as->left_us : as->synced_us;
 }
 
 static struct archive_shard *find_oldest_file(struct archive *archive)
@@ -171,9 +173,7 @@ static bool is_oldest_file_expired(const struct archive *archive, const struct a
 {
     if (!as->is_on)
         return as->files.count > 0;
-    /* The last file of a deleted replica does not grow any more. */
-    bool keeps_last = !shard_is_remote(as->shard) || !shard_has_lost_rows(as->shard);
-    if (as->files.count <= (keeps_last ? 1U : 0U) || archive->demand.has_grace ||
+    if (as->files.count <= (as->left_us == 0 ? 1U : 0U) || archive->demand.has_grace ||
         !archive->demand.known.has_caught_up)
         return false;
     uint64_t expiry_us = oldest_file_end_us(as) + archive->keep_us;
@@ -188,6 +188,10 @@ static uint64_t drop_expired_files(struct archive *archive)
     int count = 0;
     REPLICAS_FOR_EACH(archive->options.replicas, id) {
         struct archive_shard *as = &archive->shards[id];
+        if (!shard_is_remote(as->shard) || !shard_has_lost_rows(as->shard))
+            as->left_us = 0;
+        else if (as->left_us == 0)
+            as->left_us = archive->options.now->wall_us;
         for (; count < JOB_DELETES_MAX && is_oldest_file_expired(archive, as); count++)
             drop_oldest_file(archive, as);
         size += as->files.size;
@@ -237,6 +241,8 @@ static void skip_gap(struct archive *archive, uint32_t id)
         as->synced_us = shard_log_start_time_us(as->shard);
     if (start > as->synced_index && shard_log_start_time_us(as->shard) == 0)
         begin_at_log_start(as); /* The child of a split has no earlier entries. */
+    if (start > as->synced_index && shard_is_placed(as->shard))
+        begin_at_log_start(as); /* The replica has arrived, and readers ask its earlier nodes. */
     if (start <= as->synced_index)
         return;
     archive->counters.gaps++;

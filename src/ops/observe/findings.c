@@ -251,11 +251,22 @@ static bool lacks_leader(const struct survey *survey, const struct survey_node *
     return node->info.shards[shard].leader == 0;
 }
 
+static bool is_any_node_down(const struct survey *survey)
+{
+    for (size_t i = 0; i < survey->count; i++) {
+        if (survey->nodes[i].state == SURVEY_DOWN)
+            return true;
+    }
+    return false;
+}
+
+/* If the failure of other nodes stops some placed shards, clients still need this node. */
 static bool lacks_leader_here(const struct survey *survey, const struct survey_node *node,
                               uint32_t shard)
 {
     return lacks_leader(survey, node, shard) &&
-           !bytes_is_word(node->info.shards[shard].rows, "remote");
+           !bytes_is_word(node->info.shards[shard].rows, "remote") &&
+           (shard == 0 || node->info.placement_replicas == 0 || !is_any_node_down(survey));
 }
 
 static bool is_stalled(const struct survey *survey, const struct survey_node *node, uint32_t shard)

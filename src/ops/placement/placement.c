@@ -394,6 +394,12 @@ static void explain_obstacle(const struct placement *placement, struct buf *out)
     case PLANNER_NO_OBSTACLE:
         buf_append_string(out, "none");
         break;
+    case PLANNER_NO_MAJORITY:
+        buf_printf(out,
+                   "shard %u has lost its majority; start its nodes with their disks or see "
+                   "conf/guide/recovery.md",
+                   shard);
+        break;
     case PLANNER_FEW_NODES:
     case PLANNER_FEW_ZONES:
         buf_printf(out, "no other node can take a replica of shard %u; add a node", shard);
@@ -427,6 +433,12 @@ static void explain_obstacle(const struct placement *placement, struct buf *out)
 bool placement_may_drain(struct placement *placement, uint64_t node, struct buf *error)
 {
     const struct members *members = shard_members(shard_at(placement, 0));
+    if (catalog_writer_count(writer_of(placement), CATALOG_CHANGE_PLACEMENT) > 0) {
+        buf_append_string(error, "another removal is being stored, try again");
+        return false;
+    }
+    read_replicas(placement);
+    configure_membership(placement);
     update_view(placement);
     if (placement->replicas == 0 || !has_all_reports(placement)) {
         buf_append_string(error, "the disks of the other nodes are not known here yet, try again");
@@ -491,6 +503,8 @@ static void collect(void *context, struct metric_output *out)
         configure_membership(placement);
         update_plan(placement);
     }
+    if (!shard_has_own_member(shard_at(placement, 0))) /* Its directory is outdated. */
+        placement->plan = (struct planner_plan){.is_waiting = true};
     explain_obstacle(placement, &obstacle);
     buf_append_u8(&obstacle, 0);
     struct values values = {.state = name_state(placement),

@@ -114,6 +114,15 @@ static void note_obstacle(struct planner *planner, enum planner_obstacle kind, u
     plan->obstacle.node = node;
 }
 
+/* A shard without a majority cannot change its members. */
+static void check_majority(struct planner *planner, uint32_t id)
+{
+    const struct planner_shard *shard = &planner->view->shards[id];
+    uint32_t voters = count_of(shard->voters) + (shard->stranger != 0);
+    if (!shard->has_leader && voters > 0 && 2 * count_of(shard->voters & planner->up) <= voters)
+        note_obstacle(planner, PLANNER_NO_MAJORITY, id, 0);
+}
+
 static void add_order(struct planner *planner, uint32_t shard, uint64_t node, bool is_addition)
 {
     struct planner_plan *plan = planner->plan;
@@ -400,8 +409,10 @@ void planner_plan(const struct planner_view *view, struct planner_plan *out)
     struct planner planner = {.view = view, .plan = out};
     *out = (struct planner_plan){.is_waiting = view->has_open_split};
     begin(&planner);
-    for (uint32_t id = 1; id < view->shard_count; id++)
+    for (uint32_t id = 1; id < view->shard_count; id++) {
+        check_majority(&planner, id);
         continue_move(&planner, id);
+    }
     add_missing_replicas(&planner);
     for (uint32_t id = 1; id < view->shard_count; id++)
         add_missing_zone(&planner, id);

@@ -57,6 +57,7 @@ struct planner_order {
 
 enum planner_obstacle {
     PLANNER_NO_OBSTACLE,
+    PLANNER_NO_MAJORITY,
     PLANNER_FEW_NODES,
     PLANNER_FEW_ZONES, /* only from planner_check_removal */
     PLANNER_NO_ROOM_FOR_REPLICA,

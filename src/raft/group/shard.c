@@ -450,8 +450,18 @@ uint64_t shard_log_start_time_us(const struct shard *shard)
     struct store_meta applied = store_applied(shard->fsm.store);
     if (applied.is_clone && applied.installed_index == shard_log_start(shard))
         return 0; /* The earlier entries are those of the parent. */
-    return shard_log_start(shard) == shard_applied_index(shard) ? applied.stamp_us
-                                                                : shard->log.base_us;
+    if (shard_log_start(shard) == shard_applied_index(shard))
+        return applied.stamp_us;
+    if (shard->log.base_us != 0 || shard->log.base_stamp_us != 0)
+        return shard->log.base_us;
+    /* The node has started without rows, and has kept its log when it received them. */
+    for (uint64_t index = shard->log.base + 1;
+         index <= shard->log.last && index <= applied.applied_index; index++) {
+        const struct entry *entry = entry_log_at(&shard->log, index);
+        if (entry->kind == ENTRY_ROWS && entry_stamp_us(entry) > 0)
+            return shard->log.base == 0 ? 0 : entry_stamp_us(entry) - 1;
+    }
+    return applied.stamp_us;
 }
 
 struct entry *shard_applied_entry(const struct shard *shard, uint64_t index)

@@ -106,12 +106,13 @@ static void update_majority(struct health *health, const struct census *census)
               census->in_contact, census->voters);
 }
 
-/* Returns a shard other than shard 0 that has neither a leader nor a majority, or 0. */
+/* Returns a shard other than shard 0 that has neither a leader nor a majority, or 0. A placed shard
+ * does not count, because this node can still serve the others. */
 static uint32_t find_shard_without_majority(const struct health *health, struct census *census)
 {
     REPLICAS_FOR_EACH(health->subjects.replicas, id) {
         const struct shard *shard = replicas_get(health->subjects.replicas, id);
-        if (id == 0 || shard_leader(shard) != 0 || shard_is_remote(shard))
+        if (id == 0 || shard_leader(shard) != 0 || shard_is_placed(shard))
             continue;
         *census = take_census(health, id);
         if (!has_majority(census))

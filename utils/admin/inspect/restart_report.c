@@ -9,6 +9,7 @@
 #include "scratch.h"
 #include "base/os/clock.h"
 #include "node/internal.h"
+#include "raft/group/remote.h"
 #include "raft/group/split.h"
 
 static struct turn_time read_clocks(void *context)
@@ -32,6 +33,13 @@ static bool load_config(const struct report *report, struct config *config, stru
     return err == CONFIG_OK;
 }
 
+/* A node has no log for a shard that was never placed on it. */
+static bool is_on_other_nodes(const struct node *node, uint32_t id)
+{
+    const struct shard *shard = node_shard(node, id);
+    return shard_is_remote(shard) && (shard_last_index(shard) == 0 || !shard_has_own_member(shard));
+}
+
 static void copy_shard_states(struct report *report, const struct node *node)
 {
     struct restart_report *restart = &report->restart;
@@ -41,6 +49,8 @@ static void copy_shard_states(struct report *report, const struct node *node)
     for (uint32_t id = 0; id < restart->shard_count; id++) {
         if (replicas_find(&node->replicas, id) == NULL || shard_awaits_clone(&node->replicas, id))
             continue; /* The start repeats the split. */
+        if (is_on_other_nodes(node, id))
+            continue;
         restart->shards[id] = shard_status(node_shard(node, id));
         buf_append_string(&restart->reasons[id], restart->shards[id].start_reason);
         scratch_strip_root(report->scratch, &restart->reasons[id]);
