@@ -391,7 +391,8 @@ static void check_views(struct cut *cut)
 {
     for (uint32_t id = 0; id < cut_shard_count(cut) && cut->state == CUT_READY; id++) {
         struct store_view *view = cut->shards[id].view;
-        const char *why = view == NULL ? NULL : store_view_error(view);
+        const char *why =
+            view != NULL ? store_view_error(view) : remote_view_error(cut->shards[id].remote);
         if (why != NULL)
             fail_shard(cut, id, why);
     }

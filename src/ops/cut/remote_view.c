@@ -223,6 +223,11 @@ struct row_source *remote_view_source(struct remote_view *view)
     return &view->source;
 }
 
+const char *remote_view_error(const struct remote_view *view)
+{
+    return view->state == REMOTE_VIEW_FAILED ? view->error : NULL;
+}
+
 bool remote_view_fetch(struct remote_view *view, const char *why)
 {
     struct fields fields;

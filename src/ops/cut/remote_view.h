@@ -42,6 +42,8 @@ void remote_view_open(struct remote_view *view, uint64_t time_us, bool is_brief)
 uint64_t remote_view_index(const struct remote_view *view);
 uint32_t remote_view_shard_count(const struct remote_view *view);
 struct row_source *remote_view_source(struct remote_view *view);
+/* Returns why the view has failed, or NULL. REQUIRES: no job is in progress. */
+const char *remote_view_error(const struct remote_view *view);
 
 /* For the view that has suspended the fiber. Fetches its rows, and returns true if the fiber may
  * continue. With `why`, the read fails at once. */
