@@ -64,6 +64,18 @@ static void grow_to_table(struct node *node, const struct slot_table *table)
     }
 }
 
+/* The leader of a parent must end its term before it routes by the new table (raft/group/split.h).
+ * A follower may apply the split entry earlier, and send its table. */
+static bool leads_parent_of(const struct node *node, const struct slot_table *table)
+{
+    REPLICAS_FOR_EACH(&node->replicas, id) {
+        if (shard_lead_term(node_shard(node, id)) != 0 &&
+            table->ranges[id].last != slot_map_range(&node->slot_map, id).last)
+            return true;
+    }
+    return false;
+}
+
 void node_follow_splits(struct node *node)
 {
     ACTIVE_SET_FOR_EACH(&node->replicas, id) {
@@ -72,8 +84,9 @@ void node_follow_splits(struct node *node)
         if (take_newer_table(node_shard(node, id), &table))
             grow_to_table(node, &table);
     }
-    if (placement_slot_table(node->placement)->shard_count > node->replicas.shard_count)
-        grow_to_table(node, placement_slot_table(node->placement));
+    const struct slot_table *reported = placement_slot_table(node->placement);
+    if (reported->shard_count > node->replicas.shard_count && !leads_parent_of(node, reported))
+        grow_to_table(node, reported);
 }
 
 bool node_restore_slot_table(struct node *node, struct buf *error)
