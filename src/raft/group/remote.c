@@ -91,6 +91,7 @@ bool shard_receive_announcement(struct shard *shard, uint64_t leader,
         position->stamp_us > INT64_MAX || !lineage_is_valid(position->lineage) ||
         !members_decode(position->members, &members) || !members_have_voter(&members))
         return false;
+    bool was_remote = shard_is_remote(shard);
     if (!bytes_equal(position->members, buf_bytes(&announced->encoded_members)))
         copy_members(shard, position->members, &members);
     buf_clear(&announced->lineage);
@@ -102,7 +103,7 @@ bool shard_receive_announcement(struct shard *shard, uint64_t leader,
                                               .stamp_us = position->stamp_us,
                                               .members = buf_bytes(&announced->encoded_members),
                                               .lineage = buf_bytes(&announced->lineage)};
-    if (shard_is_remote(shard))
+    if (was_remote || shard_is_remote(shard))
         shard_request_turn(shard);
     return true;
 }
