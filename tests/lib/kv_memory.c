@@ -67,6 +67,10 @@ struct kv_iterator {
     struct memory_kv *owner;
     uint64_t sequence;
     size_t at;
+    /* A write may insert records before `at`, which is then found again by its key. */
+    struct buf key;
+    uint64_t positioned_sequence;
+    bool has_ended;
     enum kv_err err;
 };
 
@@ -512,6 +516,7 @@ static struct kv_iterator *op_iterator_new(struct kv *kv, const struct kv_snapsh
 
 static void op_iterator_free(struct kv_iterator *iterator)
 {
+    buf_free(&iterator->key);
     mem_free(iterator);
 }
 
@@ -521,6 +526,21 @@ static void skip_deleted(struct kv_iterator *iterator)
     while (iterator->at < database->count &&
            version_as_of(database->records[iterator->at], iterator->sequence) == NULL)
         iterator->at++;
+    iterator->positioned_sequence = database->sequence;
+    iterator->has_ended = iterator->at == database->count;
+    buf_clear(&iterator->key);
+    if (!iterator->has_ended)
+        buf_append(&iterator->key, key_of(database->records[iterator->at]));
+}
+
+static void follow_writes(struct kv_iterator *iterator)
+{
+    const struct database *database = iterator->owner->database;
+    if (iterator->err != KV_OK || iterator->positioned_sequence == database->sequence)
+        return;
+    iterator->at =
+        iterator->has_ended ? database->count : position_of(database, buf_bytes(&iterator->key));
+    skip_deleted(iterator);
 }
 
 static void op_seek(struct kv_iterator *iterator, struct bytes from)
@@ -534,6 +554,7 @@ static void op_seek(struct kv_iterator *iterator, struct bytes from)
 
 static bool op_row(struct kv_iterator *iterator, struct bytes *key, struct bytes *value)
 {
+    follow_writes(iterator);
     if (iterator->err != KV_OK || iterator->at == iterator->owner->database->count)
         return false;
     const struct record *record = iterator->owner->database->records[iterator->at];
@@ -552,6 +573,7 @@ static uint64_t op_value_size(struct kv_iterator *iterator)
 
 static void op_next(struct kv_iterator *iterator)
 {
+    follow_writes(iterator);
     ASSERT(iterator->err == KV_OK && iterator->at < iterator->owner->database->count);
     iterator->at++;
     skip_deleted(iterator);
