@@ -35,6 +35,8 @@ struct node_options {
     /* Log entries with more than eight times this size are sent to other nodes in parts; 0: the
      * default. */
     size_t entry_part_size;
+    /* After RAFT GROW, no split is planned beyond this number of shards; 0: the default. */
+    uint32_t planned_shards_max;
     struct turn_time (*read_clocks)(void *context);
     void *clock_context;
     uint64_t

@@ -711,6 +711,7 @@ static void open_placement(struct node *node)
         .now = &node->now,
         .node_id = node_id(node),
         .disk_size = node->directory.disk_size,
+        .shards_max = node->options.planned_shards_max,
         .disk_reserve = &node->limits.health.disk_reserve,
         .replicas = &node->replicas,
         .slot_map = &node->slot_map,

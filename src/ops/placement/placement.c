@@ -249,6 +249,7 @@ static void update_view(struct placement *placement)
     struct bytes data;
     view->replicas = placement->replicas;
     view->shard_size_max = options->config->shard_size_max;
+    view->shards_max = options->shards_max;
     view->shard_count = options->replicas->shard_count;
     view->has_import = following_is_on(&options->exec->shards[0]);
     view->has_open_split =

@@ -22,7 +22,8 @@ struct placement_options { /* all pointers are borrowed */
     struct log *log;
     const struct turn_time *now;
     uint64_t node_id;
-    uint64_t disk_size; /* bytes; 0: unknown */
+    uint64_t disk_size;  /* bytes; 0: unknown */
+    uint32_t shards_max; /* as in struct planner_view */
     const uint64_t *disk_reserve;
     const struct replicas *replicas;
     const struct slot_map *slot_map;

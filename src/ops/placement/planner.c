@@ -365,7 +365,7 @@ static bool plan_split(struct planner *planner)
 {
     const struct planner_view *view = planner->view;
     struct planner_plan *plan = planner->plan;
-    if (view->shard_count == SLOT_TABLE_SHARDS_MAX)
+    if (view->shard_count == SLOT_TABLE_SHARDS_MAX || view->shard_count == view->shards_max)
         return false;
     bool splits_first = count_slots(&view->shards[0]) > 1;
     uint32_t id = splits_first ? 0 : choose_parent(planner);

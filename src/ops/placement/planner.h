@@ -43,6 +43,7 @@ struct planner_shard {
 struct planner_view {
     uint32_t replicas; /* of each shard but the first, which all nodes have */
     uint64_t shard_size_max;
+    uint32_t shards_max; /* The splits end at this number of shards; 0: the size of the table. */
     bool has_open_split, has_import;
     uint32_t node_count, shard_count;
     struct planner_node nodes[PLANNER_NODES_MAX];
