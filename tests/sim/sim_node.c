@@ -6,6 +6,7 @@
  *   sim_node --transactions --seeds ...         only runs with requests over several shards
  *   sim_node --SCENARIO --seeds ...             only runs of a scenario (past/scenarios.h)
  *   sim_node --splits --seeds ...               only runs in which shards split (node/splits.h)
+ *   sim_node --moves --seeds ...                only runs in which replicas move (node/moves.h)
  *   sim_node --mutant NAME --seeds FROM:COUNT   with a planted bug: must fail
  *
  * The nodes run real turns (node_turn) with a simulated disk, store, clock, network and helper
@@ -116,6 +117,18 @@ static void run_splits(uint64_t seed, bool is_traced)
     cluster_run(seed, is_traced, kind);
 }
 
+static void run_moves(uint64_t seed, bool is_traced)
+{
+    static const enum mode modes[] = {MODE_TRANSACTIONS, MODE_TRANSACTIONS, MODE_REPLICAS,
+                                      MODE_REPLICAS,     MODE_EVICTION,     MODE_QUEUES,
+                                      MODE_NONE,         MODE_NONE};
+    struct prng prng = prng_init(seed * 0x9e3779b97f4a7c15 + 7);
+    struct cluster_kind kind = {.has_splits = true, .has_moves = true};
+    kind.is_storm = prng_chance(&prng, STORM_PER_MILLION / 2);
+    kind.mode = modes[prng_below(&prng, COUNT_OF(modes))];
+    cluster_run(seed, is_traced, kind);
+}
+
 /* ---- the program ---- */
 
 /* A simulated crash leaks memory that is owned by interrupted functions, so leaks are not
@@ -153,7 +166,8 @@ static const struct named_scenario {
     const char *name;
     void (*run)(uint64_t seed, bool is_traced);
 } scenarios[] = {{"copies", copies_run}, {"outages", outages_run}, {"backups", backups_run},
-                 {"import", import_run}, {"cache", cache_run},     {"splits", run_splits}};
+                 {"import", import_run}, {"cache", cache_run},     {"splits", run_splits},
+                 {"moves", run_moves}};
 
 /* Returns the scenario whose name is followed by `end` in the text, or NULL. */
 static const struct named_scenario *find_scenario(const char *text, char end)

@@ -57,6 +57,11 @@ def test_a_paused_leader_aborts_no_transaction_that_older_copies_have_committed(
     assert code == 0 and "has diverged" in log and "accept-partial-transactions" not in log, log
 
 
+@pytest.mark.full
+def test_whole_nodes_keep_their_laws_while_replicas_move():
+    simulate("sim/sim_node", 300 if OPTIONS.soak else 15, "--moves")
+
+
 @pytest.mark.parametrize("scenario", SCENARIOS)
 def test_whole_nodes_keep_their_laws_in_a_scenario(scenario):
     simulate("sim/sim_node", 150 if OPTIONS.soak else 3, f"--{scenario}")

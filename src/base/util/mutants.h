@@ -327,6 +327,12 @@
     X(moves_promote_without_rows)                                                                  \
     /* An order is executed although the members have changed since the planner saw them. */       \
     X(moves_follow_old_orders)                                                                     \
+    /* A leader announces the end of its log and its newest member list before their commit. */    \
+    X(moves_announce_proposed_members)                                                             \
+    /* A replica is deleted although its log is more up-to-date than the announcement. */          \
+    X(moves_delete_longer_log)                                                                     \
+    /* The log of a deleted replica starts at its applied index, before acknowledged entries. */   \
+    X(moves_forget_position)                                                                       \
     /* A clone is published before the log of the child has its term. */                           \
     X(splits_store_rows_before_term)                                                               \
     /* The members of a parent change while the child may still need their rows. */                \

@@ -4,6 +4,7 @@
 
 #include "base/codec/fields.h"
 #include "base/util/mem.h"
+#include "base/util/mutants.h"
 #include "base/util/stable_array.h"
 #include "exec/remote.h"
 #include "ops/archive/archive.h"
@@ -135,7 +136,12 @@ static void append_announcement(struct shard_directory *directory, uint32_t id, 
     const struct shard *shard = shard_at(directory, id);
     struct store_meta position = shard_applied_position(shard);
     struct archive_summary archived = archive_get_summary(directory->options->archive, id);
-    struct buf summary = {0};
+    struct buf summary = {0}, proposed = {0};
+    if (NODE_MUTANT(moves_announce_proposed_members)) {
+        members_append(&proposed, shard_members(shard));
+        position.members = buf_bytes(&proposed);
+        position.applied_index = shard_last_index(shard);
+    }
     put_u32(out, id);
     put_u64(out, position.applied_term);
     put_u64(out, position.applied_index);
@@ -149,6 +155,7 @@ static void append_announcement(struct shard_directory *directory, uint32_t id, 
     exec_append_summary(directory->options->exec, id, &summary);
     put_sized(out, buf_bytes(&summary));
     buf_free(&summary);
+    buf_free(&proposed);
 }
 
 static void append_announcements(struct shard_directory *directory, bool is_complete,

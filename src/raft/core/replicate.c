@@ -6,6 +6,7 @@
  * the entry before it. The follower accepts the entry if its own log has that previous entry, and
  * acknowledges it when its log has stored it. The leader commits the entry when a quorum has stored
  * it. The next append or heartbeat contains the new commit index for the followers. */
+#include "base/util/mutants.h"
 #include "raft/core/internal.h"
 
 enum {
@@ -762,6 +763,8 @@ bool raft_note_snapshot_installed(struct raft *raft, raft_index index, raft_term
 
 bool raft_may_leave_at(const struct raft *raft, raft_index index, raft_term term)
 {
+    if (NODE_MUTANT(moves_delete_longer_log))
+        return raft->role != RAFT_LEADER;
     return raft->role != RAFT_LEADER && index >= raft->commit &&
            raft_log_is_up_to_date(&raft->log, index, term);
 }
@@ -769,7 +772,8 @@ bool raft_may_leave_at(const struct raft *raft, raft_index index, raft_term term
 void raft_leave_at(struct raft *raft, raft_index index, raft_term term,
                    const struct raft_membership *membership)
 {
-    ASSERT(!raft->in_ready && raft_may_leave_at(raft, index, term));
+    ASSERT(!raft->in_ready &&
+           (raft_may_leave_at(raft, index, term) || NODE_MUTANT(moves_forget_position)));
     raft_become_follower(raft, term > raft->hard.term ? term : raft->hard.term, 0);
     replace_log(raft, index, term, membership);
     raft->commit = raft->applied = index;

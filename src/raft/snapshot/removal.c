@@ -4,6 +4,7 @@
  *
  * A start between the last two steps finds rows that are older than the log, so they count as lost.
  * The next announcement then begins the deletion again. */
+#include "base/util/mutants.h"
 #include "raft/group/remote.h"
 #include "raft/snapshot/internal.h"
 
@@ -21,6 +22,8 @@ void snapshots_delete_replica(struct snapshots *snapshots, uint32_t id)
         .is_complete = true,
         .is_removal = true,
     };
+    if (NODE_MUTANT(moves_forget_position) && !shard_has_lost_rows(shard))
+        receiving->meta = shard_applied_position(shard);
     receiving_copy_position(receiving);
     shard_import_nothing(shard, &receiving->import, &receiving->meta);
     shard_set_frozen(shard, true);

@@ -330,7 +330,7 @@ static void check_progress(struct caller *caller, uint64_t step_us)
         return;
     struct caller_due *due = &caller->due[0];
     uint64_t begin_us = due->since_us > caller->replied_us ? due->since_us : caller->replied_us;
-    uint32_t shard = thing_shard(thing_of(caller, due->thing), cluster->shards);
+    uint32_t shard = splits_final_shard(cluster, thing_slot(thing_of(caller, due->thing)));
     if (cluster->now_us - begin_us > (uint64_t)due->act.timeout_ms * 1000 &&
         !auditor_finds_whole_participant(cluster, shard))
         due->late_us += step_us;

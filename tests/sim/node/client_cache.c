@@ -6,6 +6,7 @@
 #include "exec/state/state.h"
 #include "node/internal.h"
 #include "op.h"
+#include "raft/group/remote.h"
 #include "server/server.h"
 
 enum { LEAVE_CHANCE = 1000, SEND_CHANCE = 200000, INCREMENT_SHARE = 8, BRIEF_SHARE = 32 };
@@ -115,6 +116,15 @@ static bool is_reporting_changes(const struct cluster_node *node, uint32_t id)
     return es->large.entry != NULL && !shard_has_executed(es->shard, es->large.entry);
 }
 
+/* A node reads the changed keys of a remote shard at other nodes. */
+static uint64_t find_known_index(const struct cluster_node *node, uint32_t id)
+{
+    const struct shard *shard = replicas_find(&node->world.node->replicas, id);
+    return shard != NULL && shard_is_remote(shard)
+               ? events_reported_index(node->world.node->exec, id)
+               : node->applied[id];
+}
+
 static void check_values(const struct client_cache *cache, struct cluster *cluster)
 {
     if (cache->has_brief_value)
@@ -128,7 +138,7 @@ static void check_values(const struct client_cache *cache, struct cluster *clust
         if (!cache->has_value[id] || is_reporting_changes(&cluster->nodes[cache->talk.origin], id))
             continue;
         uint64_t applied =
-            counter_value_up_to(counter, cluster->nodes[cache->talk.origin].applied[id]);
+            counter_value_up_to(counter, find_known_index(&cluster->nodes[cache->talk.origin], id));
         if (cache->values[id] < applied)
             cluster_violation(cluster, "a client of node %d still caches %llu for %s, not %llu",
                               cache->talk.origin + 1, (unsigned long long)cache->values[id],

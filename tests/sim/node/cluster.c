@@ -164,6 +164,7 @@ static void begin_nodes(struct cluster *cluster)
     struct prng *prng = &cluster->prng;
     struct world_options options =
         draw_world(prng, cluster->founders, cluster->splits.are_drawn ? 1 : cluster->shards);
+    options.planned_shards_max = cluster->shards;
     if (cluster->storm.is_drawn)
         storm_limit_world(&options);
     else
@@ -324,12 +325,14 @@ static void draw_size(struct cluster *cluster, enum mode mode)
         cluster->founders = 3;
     if (NODE_MUTANT(tasks_delay_earlier_writes))
         cluster->founders = 1;
+    if (cluster->moves.are_drawn)
+        cluster->founders = (int)prng_between(&cluster->prng, MOVES_REPLICAS + 1, WIRES_NODES_MAX);
     cluster->node_count = cluster->founders;
 }
 
 static bool draws_replacements(struct cluster *cluster)
 {
-    return !cluster->is_gentle && cluster->scenario == NULL &&
+    return !cluster->is_gentle && cluster->scenario == NULL && !cluster->moves.are_drawn &&
            (prng_chance(&cluster->prng, REPLACING_PER_MILLION) ||
             NODE_MUTANT(splits_let_members_change) || NODE_MUTANT(newer_views_are_ignored) ||
             NODE_MUTANT(replaced_disks_count));
@@ -344,6 +347,7 @@ static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, struct
                                 .is_traced = is_traced,
                                 .scenario = scenario,
                                 .splits.are_drawn = kind.has_splits,
+                                .moves.are_drawn = kind.has_moves,
                                 .storm.is_drawn = is_storm,
                                 .now_us = 1};
     cluster->prng = prng_init(seed * 0x9e3779b97f4a7c15 + 3);
@@ -374,6 +378,7 @@ static void begin(struct cluster *cluster, uint64_t seed, bool is_traced, struct
         allow_wipes(cluster);
     if (draws_short_timeout(cluster))
         shorten_timeout(cluster);
+    moves_init(cluster);
     modes_init(cluster, mode); /* decides whether keys are evicted */
     pipeliners_init(cluster);
     cutters_init(cluster);
@@ -450,6 +455,7 @@ void cluster_crash(struct cluster *cluster, int at, bool loses)
     listener_hang_up(cluster, at);
     modes_hang_up(cluster, at);
     splits_hang_up(&cluster->splits, at);
+    moves_hang_up(&cluster->moves, at);
     if (cluster->scenario != NULL && cluster->scenario->hang_up != NULL)
         cluster->scenario->hang_up(cluster->scenario, at);
     wires_set(&cluster->wires, at, NULL);
@@ -471,10 +477,13 @@ void cluster_stop(struct cluster *cluster, int at)
 
 /* ---- steps ---- */
 
-static void note_rows_again(struct cluster_node *node, uint32_t shards)
+static void note_rows_again(struct cluster *cluster, int at)
 {
-    for (uint32_t id = 0; node->world.lost_rows > 0 && id < shards; id++) {
+    struct cluster_node *node = &cluster->nodes[at];
+    for (uint32_t id = 0; node->world.lost_rows > 0 && id < cluster->splits.shard_count; id++) {
         const struct shard *shard = replicas_find(&node->world.node->replicas, id);
+        if (cluster->moves.are_drawn && id > 0 && !cluster_is_member(cluster, id, at))
+            continue;
         if (shard == NULL || shard_has_lost_rows(shard))
             return;
     }
@@ -495,7 +504,7 @@ static void turn(struct cluster *cluster, int at)
     cluster->wires.is_paused[at] = false;
     wires_collect(&cluster->wires, at);
     cluster_look_at(cluster, at);
-    note_rows_again(node, cluster->splits.shard_count);
+    note_rows_again(cluster, at);
 }
 
 static bool draws(struct cluster *cluster, uint32_t rate)
@@ -605,6 +614,7 @@ void cluster_step(struct cluster *cluster)
         step_node(cluster, i);
     check_partial_transactions(cluster);
     splits_step(cluster);
+    moves_continue(cluster);
     if (cluster->scenario != NULL && cluster->scenario->step != NULL)
         cluster->scenario->step(cluster->scenario);
     if (cluster->loses_writes || cluster->has_no_clients)
@@ -641,14 +651,15 @@ static int send_away(struct cluster *cluster)
     int away = 0;
     int first = (int)prng_below(&cluster->prng, (uint64_t)cluster->node_count);
     if (!prng_chance(&cluster->prng, MILLION / 2) || has_lost_rows(cluster) ||
-        cluster->options.wipe > 0 || cluster->scenario != NULL)
+        cluster->options.wipe > 0 || cluster->scenario != NULL || cluster->moves.has_drains)
         return 0;
     for (int i = 0; i < cluster->node_count; i++) {
         int at = (first + i) % cluster->node_count;
         struct cluster_node *node = &cluster->nodes[at];
         if (node->stays_down)
             continue;
-        if (!can_do_without(cluster, at))
+        /* The planner replaces dead nodes only if at most a quarter of the nodes is silent. */
+        if (!can_do_without(cluster, at) || (cluster->moves.are_drawn && away > 0))
             continue;
         node->stays_down = true;
         away++;
@@ -790,7 +801,8 @@ void cluster_end_well(struct cluster *cluster)
 {
     cluster_calm(cluster);
     cluster_wait_for(cluster, splits_are_done, "the end of the splits");
-    if (cluster->options.wipe > 0)
+    moves_settle(cluster);
+    if (cluster->options.wipe > 0 && !cluster->moves.are_drawn)
         cluster_wait_for(cluster, cluster_has_all_voters, "to make all machines voters again");
     cluster_wait_for(cluster, pipeliners_are_idle, "the end of a pipeline");
     cluster_wait_for(cluster, callers_are_idle, "an answer");
@@ -811,6 +823,7 @@ void cluster_end_well(struct cluster *cluster)
             cluster_crash(cluster, i, true);
     }
     read_back(cluster);
+    moves_settle(cluster);
     cluster_check_history(cluster);
     modes_check(cluster);
     auditor_check(&cluster->auditor, cluster);
@@ -849,6 +862,7 @@ void cluster_free(struct cluster *cluster)
     listeners_fini(cluster);
     modes_fini(cluster);
     talk_hang_up(&cluster->splits.talk);
+    talk_hang_up(&cluster->moves.talk);
     for (int i = 0; i < cluster->node_count; i++) {
         if (cluster->nodes[i].is_running)
             node_close(cluster->nodes[i].world.node);

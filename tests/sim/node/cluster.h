@@ -11,6 +11,7 @@
 #include "listener.h"
 #include "pipeliner.h"
 #include "modes.h"
+#include "moves.h"
 #include "splits.h"
 #include "storm.h"
 #include "watcher.h"
@@ -95,6 +96,7 @@ struct cluster {
     int founders;
     uint32_t shards; /* after all splits */
     struct splits splits;
+    struct moves moves;
     struct cluster_node nodes[WIRES_NODES_MAX];
     struct wires wires;
     struct caller callers[CLUSTER_CALLERS_MAX];
@@ -126,6 +128,7 @@ struct cluster_kind {
     bool is_storm;        /* storm.h; otherwise the faults are random */
     bool may_lose_writes; /* The run can end with power cuts that lose committed entries. */
     bool has_splits;      /* splits.h */
+    bool has_moves;       /* moves.h; needs has_splits */
     enum mode mode;
 };
 
@@ -176,6 +179,8 @@ void cluster_cut_power_without_syncs(struct cluster *cluster);
 
 /* Adds or removes one member, if that is possible now. */
 void cluster_replace_members(struct cluster *cluster);
+/* Gives a machine without a member an empty disk, and requests its addition at the leader. */
+void cluster_add_member(struct cluster *cluster, struct node *leader);
 /* Simulates a situation that random faults rarely cause. A node that was stopped can reach only one
  * other node, which has the id of a member in its old list, but a new, empty disk. Together they
  * would be a majority of the old list. */

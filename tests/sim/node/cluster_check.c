@@ -124,6 +124,7 @@ static void check_entry(struct cluster *cluster, int node, uint32_t id, const st
     uint64_t hash = hash_bytes(bytes_of(entry->payload, entry->size), entry->kind);
     if (fact->term == 0) {
         *fact = (struct cluster_entry){.term = entry->term, .hash = hash};
+        moves_note_entry(cluster, id, entry);
         splits_note_entry(cluster, id, entry);
         if (entry->kind == ENTRY_ROWS) {
             fact->stamp_us = entry_stamp_us(entry);
@@ -230,7 +231,8 @@ void cluster_note_open(struct cluster *cluster, int node)
         struct shard *shard = node_shard(n->world.node, id);
         bool is_new_child = id >= n->world.options.shards && shard_last_index(shard) == 0;
         n->applied[id] = shard_applied_index(shard);
-        if (shard_has_lost_rows(shard) && n->world.lost_rows == 0 && !is_new_child)
+        bool may_move = cluster->moves.are_drawn && id > 0; /* moves_look_at checks the voters. */
+        if (shard_has_lost_rows(shard) && n->world.lost_rows == 0 && !is_new_child && !may_move)
             cluster_violation(cluster, "L4: shard %u: node %d says that its rows are lost", id,
                               node + 1);
     }
@@ -258,6 +260,7 @@ void cluster_look_at(struct cluster *cluster, int node)
         cluster_check_inheritance(cluster, node, id);
     }
     cluster_note_newest(cluster, node);
+    moves_look_at(cluster, node);
 }
 
 uint32_t cluster_shard_count_at(const struct cluster *cluster, int node)

@@ -13,11 +13,9 @@ struct sighting {
 void counter_init(struct counter *counter, const struct cluster *cluster, uint32_t shard)
 {
     *counter = (struct counter){.shard = shard};
-    struct slot_map map;
-    slot_map_init(&map, cluster->shards, NULL);
-    for (uint16_t number = 0;; number++) {
-        (void)snprintf(counter->key, sizeof(counter->key), "counter%u", number);
-        if (slot_map_shard_of_key(&map, bytes_of_string(counter->key)) == shard)
+    for (uint32_t number = 0;; number++) {
+        (void)snprintf(counter->key, sizeof(counter->key), "counter%u", number % 1000000);
+        if (splits_final_shard(cluster, slot_of_key(NULL, bytes_of_string(counter->key))) == shard)
             return;
     }
 }

@@ -145,7 +145,6 @@ static void begin_cut(struct cluster *cluster, int node)
     struct cutter *cutter = &cluster->cutters.all[node];
     cutter->cut = cut_begin(cluster->nodes[node].world.node->cuts);
     cutter->result.node = node;
-    cutter->result.shard_count = cut_shard_count(cutter->cut);
     for (uint32_t id = 0; id < cluster->shards; id++)
         cutter->result.applied_before[id] = cluster->facts[id].last;
 }
@@ -156,6 +155,7 @@ static void record_result(struct cluster *cluster, struct cutter *cutter)
     if (dataset_error(cutter->digest.walk) != NULL)
         cluster_violation(cluster, "node %d: a cut is ready, but its walk has failed: %s",
                           result->node + 1, dataset_error(cutter->digest.walk));
+    result->shard_count = cut_shard_count(cutter->cut);
     result->time_us = cut_time_us(cutter->cut);
     result->digest = cutter->digest.value;
     for (uint32_t id = 0; id < result->shard_count; id++)

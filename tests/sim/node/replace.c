@@ -195,7 +195,7 @@ void cluster_forget_disk(struct cluster *cluster, int at)
     memset(node->newest_index, 0, sizeof(node->newest_index));
 }
 
-static void add_member(struct cluster *cluster, struct node *leader)
+void cluster_add_member(struct cluster *cluster, struct node *leader)
 {
     int at = draw_spare(cluster);
     if (at < 0)
@@ -251,5 +251,5 @@ void cluster_replace_members(struct cluster *cluster)
     if (count > cluster->founders || (count == cluster->founders && removes_first))
         remove_member(cluster, leader);
     else
-        add_member(cluster, leader);
+        cluster_add_member(cluster, leader);
 }

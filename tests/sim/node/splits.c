@@ -33,6 +33,23 @@ bool splits_are_done(const struct cluster *cluster)
     return cluster->splits.shard_count == cluster->shards && cluster->splits.pending_parents == 0;
 }
 
+/* The planner leaves one slot in shard 0, and then halves the other shard. */
+struct slot_range splits_final_slots(const struct cluster *cluster, uint32_t shard)
+{
+    static const struct slot_range planned[MOVES_SHARDS] = {
+        {0, 0}, {1, SLOT_COUNT / 2 - 1}, {SLOT_COUNT / 2, SLOT_COUNT - 1}};
+    return cluster->moves.are_drawn ? planned[shard]
+                                    : slot_map_initial_range(cluster->shards, shard);
+}
+
+uint32_t splits_final_shard(const struct cluster *cluster, uint16_t slot)
+{
+    uint32_t shard = 0;
+    while (slot > splits_final_slots(cluster, shard).last)
+        shard++;
+    return shard;
+}
+
 /* ---- orders and faults ---- */
 
 /* A node that knows other shards refuses the order, and so does shard 0 if it has it already. */
@@ -44,7 +61,7 @@ static void order_split(struct cluster *cluster)
     if (child == cluster->shards || !talk_connect(&splits->talk, cluster, &splits->prng, 0))
         return;
     buf_printf(&splits->talk.unsent, "RAFT SPLIT %u %u\r\n", child - 1,
-               slot_map_initial_range(cluster->shards, child).first);
+               splits_final_slots(cluster, child).first);
 }
 
 static bool is_splitting(const struct cluster *cluster, int at)
@@ -58,7 +75,7 @@ static bool is_splitting(const struct cluster *cluster, int at)
     return false;
 }
 
-static void disturb(struct cluster *cluster, int at)
+void splits_disturb(struct cluster *cluster, int at)
 {
     struct prng *prng = &cluster->splits.prng;
     int victim = (int)prng_below(prng, (uint64_t)cluster->node_count);
@@ -91,10 +108,10 @@ void splits_step(struct cluster *cluster)
         return;
     for (int at = 0; at < cluster->node_count && !cluster->is_quiet; at++) {
         if (is_splitting(cluster, at) && prng_chance(&splits->prng, splits->fault_chance))
-            disturb(cluster, at);
+            splits_disturb(cluster, at);
     }
     if (cluster->now_us >= splits->next_order_us) {
-        if (splits->next_order_us != 0)
+        if (splits->next_order_us != 0 && !cluster->moves.are_drawn)
             order_split(cluster);
         splits->next_order_us =
             cluster->now_us +
@@ -133,7 +150,7 @@ static void check_copies_of_child(struct cluster *cluster, uint32_t parent)
 
 static void check_slots(struct cluster *cluster, uint32_t shard, const struct entry *entry)
 {
-    struct slot_range own = slot_map_initial_range(cluster->shards, shard);
+    struct slot_range own = splits_final_slots(cluster, shard);
     struct bytes rows = entry_rows(entry);
     struct row_key key;
     if (shard + 1 == cluster->splits.shard_count)
@@ -260,7 +277,7 @@ void splits_fold_entry(struct cluster *cluster, struct row_source **sources, uin
         find_row(rows, SPLIT_PENDING_KEY, &row) && pending_split_decode(row.value, &split);
     ASSERT(is_valid);
     divide_rows(sources[shard], sources[split.child],
-                slot_map_initial_range(cluster->shards, split.child).first);
+                splits_final_slots(cluster, split.child).first);
     rows_in_memory_apply(sources[split.child], split.child_rows);
     check_all_counts(cluster, sources[shard]);
     check_all_counts(cluster, sources[split.child]);

@@ -1,6 +1,7 @@
 /* Splits a cluster of one shard twice, while the other clients and the faults continue. The result
  * has the slots of a cluster that began with cluster->shards shards. So the clients choose their
- * keys as in other runs, and until a shard exists, the newest one has its keys.
+ * keys as in other runs, and until a shard exists, the newest one has its keys. With moves.h, the
+ * planner orders the splits, and chooses other slots.
  *
  * In addition to the checks of the other clients:
  *
@@ -13,6 +14,7 @@
 
 #include "base/codec/entry.h"
 #include "base/codec/row_source.h"
+#include "base/codec/split_rows.h"
 #include "talk.h"
 
 struct splits {
@@ -31,6 +33,12 @@ void splits_hang_up(struct splits *splits, int node); /* call before the node st
 /* Call for each entry when the first node has applied it. */
 void splits_note_entry(struct cluster *cluster, uint32_t shard, const struct entry *entry);
 bool splits_are_done(const struct cluster *cluster);
+/* Causes a random fault at this running node, or in the network. */
+void splits_disturb(struct cluster *cluster, int node);
+
+/* The slots of the shards after all splits, also in a run without splits. */
+struct slot_range splits_final_slots(const struct cluster *cluster, uint32_t shard);
+uint32_t splits_final_shard(const struct cluster *cluster, uint16_t slot);
 
 /* Applies the rows of an entry to a model of the stores, one source for each shard. */
 void splits_fold_entry(struct cluster *cluster, struct row_source **sources, uint32_t shard,

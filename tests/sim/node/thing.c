@@ -199,16 +199,13 @@ static void append_key(const struct thing *thing, int key, struct buf *out)
     buf_printf(out, "{%d}%c", thing->number, 'a' + key);
 }
 
-uint32_t thing_shard(const struct thing *thing, uint32_t shard_count)
+uint16_t thing_slot(const struct thing *thing)
 {
     struct buf name = {0};
     append_key(thing, 0, &name);
     uint16_t slot = slot_of_key(NULL, buf_bytes(&name));
     buf_free(&name);
-    uint32_t shard = 0;
-    while (slot > slot_map_initial_range(shard_count, shard).last)
-        shard++;
-    return shard;
+    return slot;
 }
 
 static void key_word(struct buf *out, const struct thing *thing, int key)

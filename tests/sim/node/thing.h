@@ -125,7 +125,7 @@ struct thing {
     uint8_t writes; /* number of values used so far */
 };
 
-uint32_t thing_shard(const struct thing *thing, uint32_t shard_count);
+uint16_t thing_slot(const struct thing *thing);
 
 /* Draws the next act on a thing. Each write gets a new value. */
 struct act thing_draw(struct thing *thing, struct prng *prng);

@@ -10,7 +10,7 @@ enum { MILLION = 1000000 };
 
 static int count_victims(const struct cluster *cluster)
 {
-    return (cluster->founders - 1) / 2;
+    return ((cluster->moves.are_drawn ? MOVES_REPLICAS : cluster->founders) - 1) / 2;
 }
 
 void cluster_wipe(struct cluster *cluster)

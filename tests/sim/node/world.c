@@ -383,6 +383,7 @@ static bool try_open(struct world *world)
         .seed = prng_next(&world->prng),
         .long_work_min = world->options.long_work_min,
         .entry_part_size = (size_t)world->options.long_work_min * 20,
+        .planned_shards_max = world->options.planned_shards_max,
         .read_clocks = read_clocks,
         .clock_context = world,
         .measure_us = measure_us,

@@ -32,6 +32,7 @@ struct world_options {
     uint64_t clock_jump_us_max; /* largest jump, forwards or backwards */
     uint64_t log_tail;
     uint64_t flush_bytes;
+    uint32_t planned_shards_max; /* see struct node_options */
     bool reads_need_quorum;
 };
 
