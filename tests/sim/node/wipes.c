@@ -43,6 +43,15 @@ bool cluster_has_all_voters(const struct cluster *cluster)
     return true;
 }
 
+/* After a start, a node without rows of a placed shard keeps its log, but opens the shard only when
+ * another node reports it. */
+static bool has_empty_log(const struct cluster *cluster, const struct node *node, uint32_t id)
+{
+    if (id < node->replicas.shard_count)
+        return shard_last_index(node_shard(node, id)) == 0;
+    return !cluster->moves.are_drawn || id >= wal_group_count(node->wal);
+}
+
 /* A leader must not count entries for a disk that has never had any. */
 static void check_acknowledged(struct cluster *cluster, int at, uint32_t id)
 {
@@ -53,8 +62,7 @@ static void check_acknowledged(struct cluster *cluster, int at, uint32_t id)
         const struct cluster_node *other = &cluster->nodes[peers[i].id - 1];
         if (peers[i].match > 0 && other->is_running &&
             members_find(shard_members(shard), peers[i].id)->store_id == other->store_id &&
-            (id >= other->world.node->replicas.shard_count ||
-             shard_last_index(node_shard(other->world.node, id)) == 0))
+            has_empty_log(cluster, other->world.node, id))
             cluster_violation(cluster, "L4: shard %u: node %d counts entries for the empty node %d",
                               id, at + 1, (int)peers[i].id);
     }
