@@ -27,6 +27,7 @@ struct archive_reader {
     bool is_served;               /* for another node */
     bool has_only_keys;           /* see archive_reader_of_changed_keys */
     struct remote_reader *remote; /* NULL: the entries come from this node */
+    uint64_t remote_passed;       /* the first value of remote_reader_passed */
     uint64_t remote_from;         /* the first position of `remote` */
     bool is_gap_certain;          /* The replica was readable at that position. */
     size_t loaded_size;           /* bytes of the payloads of the last load, until all are taken */
@@ -71,12 +72,20 @@ struct archive_reader *archive_reader_after_time(struct archive *archive, uint32
 }
 
 struct archive_reader *archive_reader_for_other_node(struct archive *archive, uint32_t shard,
-                                                     bool is_by_time, uint64_t after)
+                                                     bool is_by_time, uint64_t after, uint64_t passed)
 {
     struct archive_reader *reader = is_by_time ? archive_reader_after_time(archive, shard, after)
                                                : archive_reader_after_index(archive, shard, after);
     reader->is_served = true;
+    if (is_by_time)
+        reader->range.first_index = passed + 1;
     return reader;
+}
+
+uint64_t archive_reader_passed(const struct archive_reader *reader)
+{
+    bool is_known = reader->range.is_by_time && reader->has_gap && reader->entries.size == 0;
+    return is_known ? reader->range.first_index - 1 : 0;
 }
 
 struct archive_reader *archive_reader_of_changed_keys(struct archive *archive, uint32_t shard,
@@ -84,7 +93,7 @@ struct archive_reader *archive_reader_of_changed_keys(struct archive *archive, u
 {
     struct archive_reader *reader = archive_reader_after_index(archive, shard, after_index);
     reader->has_only_keys = true;
-    reader->remote = remote_reader_new(archive, shard, REMOTE_CHANGED_KEYS, after_index, false);
+    reader->remote = remote_reader_new(archive, shard, REMOTE_CHANGED_KEYS, after_index, 0, false);
     return reader;
 }
 
@@ -299,8 +308,8 @@ static enum archive_status load_without_replica(struct archive_reader *reader)
         range->is_by_time ? archive_files_find_time(&reader->as->files, range->after_us) : NULL;
     if (file != NULL && file->id.first_index > range->first_index)
         range->first_index = file->id.first_index;
-    return range->first_index <= shard_log_start(reader->as->shard) ? begin_load(reader)
-                                                                    : ARCHIVE_GAP;
+    reader->has_gap = range->first_index > shard_log_start(reader->as->shard);
+    return reader->has_gap ? ARCHIVE_GAP : begin_load(reader);
 }
 
 static enum archive_status peek_here(struct archive_reader *reader, struct entry **entry)
@@ -332,10 +341,11 @@ static void move_to_other_nodes(struct archive_reader *reader, bool is_gap_certa
     const struct archive_range *range = &reader->range;
     size_t unread = archive_entry_count(&reader->entries) - reader->taken;
     reader->remote_from = range->is_by_time ? range->after_us : range->first_index - unread - 1;
+    reader->remote_passed = archive_reader_passed(reader);
     reader->is_gap_certain = is_gap_certain;
     reader->remote = remote_reader_new(reader->archive, shard_id(reader->as->shard),
                                        range->is_by_time ? REMOTE_BY_TIME : 0, reader->remote_from,
-                                       is_gap_certain);
+ reader->remote_passed, is_gap_certain);
     archive_release_entries(&reader->entries, reader->taken);
     buf_clear(&reader->entries);
     reader->taken = reader->loaded_size = 0;
@@ -344,7 +354,7 @@ static void move_to_other_nodes(struct archive_reader *reader, bool is_gap_certa
 static void move_to_this_node(struct archive_reader *reader)
 {
     uint64_t position = remote_reader_position(reader->remote);
-    reader->range.first_index = reader->range.is_by_time ? 1 : position + 1;
+    reader->range.first_index = (reader->range.is_by_time ? remote_reader_passed(reader->remote) : position) + 1;
     reader->range.after_us = position;
     reader->id.first_index = 0;
     reader->has_gap = false;
@@ -355,7 +365,8 @@ static void move_to_this_node(struct archive_reader *reader)
 /* This node is tried again if it may have what the others lack, or needs no further help. */
 static bool should_try_this_node(const struct archive_reader *reader, enum archive_status status)
 {
-    bool has_moved = remote_reader_position(reader->remote) != reader->remote_from;
+    bool has_moved = remote_reader_position(reader->remote) != reader->remote_from ||
+ remote_reader_passed(reader->remote) != reader->remote_passed;
     if (reader->has_only_keys || (status != ARCHIVE_GAP && status != ARCHIVE_END))
         return false;
     if (shard_is_readable(reader->as->shard))

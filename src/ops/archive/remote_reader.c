@@ -9,7 +9,7 @@ struct remote_reader {
     struct archive *archive;
     uint32_t shard;
     uint8_t flags;
-    uint64_t after;
+    uint64_t after, passed;
     struct rpc_session *session; /* NULL: the next node is not chosen yet */
     uint64_t node;
     enum remote_status status; /* of the last answer */
@@ -25,11 +25,11 @@ struct remote_reader {
 };
 
 struct remote_reader *remote_reader_new(struct archive *archive, uint32_t shard, uint8_t flags,
-                                        uint64_t after, bool has_gap)
+                                        uint64_t after, uint64_t passed, bool has_gap)
 {
     struct remote_reader *reader = mem_zero(sizeof(*reader));
     *reader = (struct remote_reader){
-        .archive = archive, .shard = shard, .flags = flags, .after = after, .has_gap = has_gap};
+        .archive = archive, .shard = shard, .flags = flags, .after = after, .passed = passed, .has_gap = has_gap};
     return reader;
 }
 
@@ -46,6 +46,11 @@ void remote_reader_free(struct remote_reader *reader)
 uint64_t remote_reader_position(const struct remote_reader *reader)
 {
     return reader->after;
+}
+
+uint64_t remote_reader_passed(const struct remote_reader *reader)
+{
+    return reader->passed;
 }
 
 size_t remote_reader_loaded_size(const struct remote_reader *reader)
@@ -117,6 +122,7 @@ static enum archive_status begin_session(struct remote_reader *reader)
     put_u32(&request, reader->shard);
     put_u8(&request, reader->flags);
     put_u64(&request, reader->after);
+    put_u64(&request, reader->passed);
     rpc_session_send(reader->session, buf_bytes(&request));
     buf_free(&request);
     return ARCHIVE_LOADING;
@@ -166,7 +172,8 @@ static bool read_answer(struct remote_reader *reader, struct bytes answer)
     struct fields fields = fields_of(answer);
     uint8_t status = read_u8(&fields);
     reader->shard_count = read_u32(&fields);
-    if (fields.is_short || status > REMOTE_ELSEWHERE || reader->shard_count > SHARD_SET_MAX) {
+    uint64_t passed = read_u64(&fields);
+    if (fields.is_short || passed > INT64_MAX || status > REMOTE_ELSEWHERE || reader->shard_count > SHARD_SET_MAX) {
         reader->shard_count = 0;
         return false;
     }
@@ -180,19 +187,21 @@ static bool read_answer(struct remote_reader *reader, struct bytes answer)
         after = position_of(reader, entry);
         note_change(reader, entry);
     }
+    reader->passed = passed > reader->passed ? passed : reader->passed;
     return true;
 }
 
 static void take_answer(struct remote_reader *reader)
 {
     struct buf answer = rpc_session_take_answer(reader->session);
+    uint64_t passed = reader->passed;
     if (!read_answer(reader, buf_bytes(&answer))) {
         rpc_note_malformed(reader->archive->options.rpc, RPC_LOG, reader->node);
         reader->status = REMOTE_ELSEWHERE;
     }
     buf_free(&answer);
     bool has_entries = reader->entries.size > 0;
-    if (has_entries || reader->status == REMOTE_END) {
+    if (has_entries || reader->status == REMOTE_END || reader->passed > passed) {
         reader->has_gap = false;
         reader->tried[0] = reader->node;
         reader->tried_count = 1;

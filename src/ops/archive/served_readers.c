@@ -8,7 +8,7 @@
 
 /* A stream has one answer for each shard in memory. */
 enum { ANSWER_SIZE_MAX = 256 << 10, ANSWER_SIZE_MIN = 16 << 10, ANSWER_SIZE_SUM = 8 << 20 };
-enum { ANSWER_HEAD_SIZE = 5 };
+enum { ANSWER_HEAD_SIZE = 13 };
 
 struct served_reader {
     const struct shard *shard;
@@ -22,13 +22,13 @@ static struct served_reader *open_reader(struct archive *archive, struct bytes r
     struct fields fields = fields_of(request);
     uint32_t shard = read_u32(&fields);
     uint8_t flags = read_u8(&fields);
-    uint64_t after = read_u64(&fields);
-    if (!fields_are_complete(&fields) || shard >= archive->options.replicas->shard_count)
+    uint64_t after = read_u64(&fields), passed = read_u64(&fields);
+    if (!fields_are_complete(&fields) || passed > INT64_MAX || shard >= archive->options.replicas->shard_count)
         return NULL;
     struct served_reader *served = mem_zero(sizeof(*served));
     served->shard = archive->shards[shard].shard;
     served->reader =
-        archive_reader_for_other_node(archive, shard, (flags & REMOTE_BY_TIME) != 0, after);
+        archive_reader_for_other_node(archive, shard, (flags & REMOTE_BY_TIME) != 0, after, passed);
     served->has_only_keys = (flags & REMOTE_CHANGED_KEYS) != 0;
     served->deadline_us = archive->options.now->boot_us; /* The first request does not wait. */
     return served;
@@ -119,6 +119,7 @@ static bool serve_request(void *ctx, void **state, struct bytes request, struct 
     }
     answer->data[0] = (uint8_t)status;
     put_le32(answer->data + 1, archive->options.replicas->shard_count);
+    put_le64(answer->data + 5, served == NULL ? 0 : archive_reader_passed(served->reader));
     return true;
 }
 
