@@ -1,8 +1,11 @@
 #include "exec/state/gate.h"
 
+#include "base/codec/fields.h"
+#include "base/codec/lineage.h"
 #include "base/util/mutants.h"
 #include "exec/state/open_entry.h"
 #include "exec/state/state.h"
+#include "raft/group/remote.h"
 
 enum { OUTCOME_WAIT_US = 5000000 }; /* the default of exec_limits.outcome_wait_us */
 
@@ -54,25 +57,56 @@ int gate_store_all(struct exec *exec, const struct exec_gate *by_shard, uint32_t
 
 /* ---- finding out what happened to an entry ---- */
 
-void gate_record_applied_term(struct exec_shard *es, const struct entry *entry)
+static void add_term(struct exec_shard *es, struct term_range range)
 {
     struct term_range *last =
         &es->history.terms[es->history.count == 0 ? 0 : es->history.count - 1];
-    if (es->history.count > 0 && last->term == entry->term)
+    if (es->history.count > 0 && last->term == range.term)
         return;
-    ASSERT(es->history.count == 0 || (last->term < entry->term && last->first < entry->index));
+    ASSERT(es->history.count == 0 || (last->term < range.term && last->first < range.first));
     if (es->history.count == EXEC_TERM_RANGES) {
         memmove(es->history.terms, es->history.terms + 1,
                 sizeof(es->history.terms) - sizeof(es->history.terms[0]));
         es->history.count--;
     }
-    es->history.terms[es->history.count++] =
-        (struct term_range){.term = entry->term, .first = entry->index};
+    es->history.terms[es->history.count++] = range;
+}
+
+void gate_record_applied_term(struct exec_shard *es, const struct entry *entry)
+{
+    add_term(es, (struct term_range){.term = entry->term, .first = entry->index});
+}
+
+/* A deposed leader whose replica has moved never receives the entries of its successor. But the
+ * lineage shows the term of each entry with rows, and so of each write. An entry without rows may
+ * get a later term here, which only repeats a request without effect. */
+static void take_terms_from_lineage(struct exec_shard *es)
+{
+    struct store_meta position = shard_applied_position(es->shard);
+    struct fields runs = fields_of(position.lineage);
+    struct lineage_run before = {0};
+    if (position.lineage.size == (size_t)LINEAGE_RUNS_MAX * LINEAGE_RUN_SIZE)
+        before = lineage_run_read(&runs); /* Its first index is forgotten. */
+    while (before.last_index < position.applied_index) {
+        struct lineage_run run = runs.rest.size > 0
+                                     ? lineage_run_read(&runs)
+                                     : (struct lineage_run){.term = position.applied_term,
+                                                            .last_index = position.applied_index};
+        if (run.term < before.term || run.term > position.applied_term ||
+            run.last_index <= before.last_index || run.last_index > position.applied_index) {
+            es->history.count = 0; /* L11 */
+            return;
+        }
+        add_term(es, (struct term_range){.term = run.term, .first = before.last_index + 1});
+        before = run;
+    }
 }
 
 void gate_forget_applied_terms(struct exec_shard *es)
 {
     es->history.count = 0;
+    if (shard_is_placed(es->shard))
+        take_terms_from_lineage(es);
 }
 
 /* Returns the term of an applied entry; 0 if it was applied too long ago. */

@@ -68,5 +68,5 @@ int gate_store_all(struct exec *exec, const struct exec_gate *by_shard, uint32_t
 /* Records the term of the applied entry. */
 void gate_record_applied_term(struct exec_shard *es, const struct entry *entry);
 
-/* To be called when a snapshot has replaced the applied entries. */
+/* To be called when a snapshot has replaced the applied entries, or they were deleted. */
 void gate_forget_applied_terms(struct exec_shard *es);

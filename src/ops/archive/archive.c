@@ -23,11 +23,11 @@ static uint64_t find_file_size(struct disk *disk, const char *path)
     return size;
 }
 
-/* A file of another cluster is left from before a recovery. The first job deletes it. */
+/* A file of another cluster is left from before a recovery. The first job deletes it. A node may
+ * learn only later of a shard whose replica it has deleted. */
 static void add_found_file(struct archive *archive, const struct archive_file_id *id)
 {
-    if (id->cluster_id != archive->options.cluster_id ||
-        id->shard >= archive->options.replicas->shard_count) {
+    if (id->cluster_id != archive->options.cluster_id || id->shard >= SHARD_SET_MAX) {
         archive_append_path(&archive->writer.write.obsolete, archive->dir, id);
         return;
     }
@@ -35,6 +35,7 @@ static void add_found_file(struct archive *archive, const struct archive_file_id
     archive_append_path(&path, archive->dir, id);
     uint64_t size = find_file_size(archive->options.disk, (const char *)path.data);
     archive_files_append(&archive->shards[id->shard].files, (struct archive_file){*id, size});
+    archive->found_count = id->shard >= archive->found_count ? id->shard + 1 : archive->found_count;
     buf_free(&path);
 }
 
@@ -81,6 +82,8 @@ struct archive *archive_open(const struct archive_options *options)
 void archive_add_shard(struct archive *archive, uint32_t shard)
 {
     archive->shards[shard].shard = replicas_get(archive->options.replicas, shard);
+    if (archive->shards[0].is_on)
+        archive_turn_on(&archive->shards[shard]); /* Otherwise its files would be deleted. */
 }
 
 void archive_close(struct archive *archive)
@@ -93,7 +96,8 @@ void archive_close(struct archive *archive)
     archive_release_entries(&archive->writer.write.entries, 0);
     buf_free(&archive->writer.write.entries);
     buf_free(&archive->writer.write.obsolete);
-    REPLICAS_FOR_EACH(archive->options.replicas, id)
+    for (uint32_t id = 0; id < archive->options.replicas->shard_count || id < archive->found_count;
+         id++)
         archive_files_free(&archive->shards[id].files);
     mem_free(archive->dir);
     stable_array_free(archive->shards);

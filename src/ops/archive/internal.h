@@ -77,6 +77,7 @@ struct archive {
     struct rpc_sessions *sessions; /* remote.h */
     uint64_t remote_due_us; /* A remote reader continues at this time since boot; 0: none waits. */
     struct archive_shard *shards;
+    uint32_t found_count; /* No later shard had files at the start. */
 };
 
 /* ---- demand.c ---- */

@@ -72,7 +72,8 @@ struct archive_reader *archive_reader_after_time(struct archive *archive, uint32
 }
 
 struct archive_reader *archive_reader_for_other_node(struct archive *archive, uint32_t shard,
-                                                     bool is_by_time, uint64_t after, uint64_t passed)
+                                                     bool is_by_time, uint64_t after,
+                                                     uint64_t passed)
 {
     struct archive_reader *reader = is_by_time ? archive_reader_after_time(archive, shard, after)
                                                : archive_reader_after_index(archive, shard, after);
@@ -345,7 +346,7 @@ static void move_to_other_nodes(struct archive_reader *reader, bool is_gap_certa
     reader->is_gap_certain = is_gap_certain;
     reader->remote = remote_reader_new(reader->archive, shard_id(reader->as->shard),
                                        range->is_by_time ? REMOTE_BY_TIME : 0, reader->remote_from,
- reader->remote_passed, is_gap_certain);
+                                       reader->remote_passed, is_gap_certain);
     archive_release_entries(&reader->entries, reader->taken);
     buf_clear(&reader->entries);
     reader->taken = reader->loaded_size = 0;
@@ -354,7 +355,8 @@ static void move_to_other_nodes(struct archive_reader *reader, bool is_gap_certa
 static void move_to_this_node(struct archive_reader *reader)
 {
     uint64_t position = remote_reader_position(reader->remote);
-    reader->range.first_index = (reader->range.is_by_time ? remote_reader_passed(reader->remote) : position) + 1;
+    reader->range.first_index =
+        (reader->range.is_by_time ? remote_reader_passed(reader->remote) : position) + 1;
     reader->range.after_us = position;
     reader->id.first_index = 0;
     reader->has_gap = false;
@@ -366,7 +368,7 @@ static void move_to_this_node(struct archive_reader *reader)
 static bool should_try_this_node(const struct archive_reader *reader, enum archive_status status)
 {
     bool has_moved = remote_reader_position(reader->remote) != reader->remote_from ||
- remote_reader_passed(reader->remote) != reader->remote_passed;
+                     remote_reader_passed(reader->remote) != reader->remote_passed;
     if (reader->has_only_keys || (status != ARCHIVE_GAP && status != ARCHIVE_END))
         return false;
     if (shard_is_readable(reader->as->shard))

@@ -6,8 +6,8 @@
  *   answer        := status:u8 shard_count:le32 passed:le64
  *                    (index:le64 term:le64 kind:u8 size:le32 payload)*
  *
- * A reader by time needs no entry up to the index `passed`; 0: unknown. The time alone would not show
- * that the files of one node reach the log of another, if no entry between them has rows.
+ * A reader by time needs no entry up to the index `passed`; 0: unknown. The time alone would not
+ * show that the files of one node reach the log of another, if no entry between them has rows.
  *
  * At the end of the log, a later request waits up to REMOTE_POLL_US for an entry. */
 #pragma once
@@ -56,6 +56,7 @@ struct rpc_sessions *served_readers_open(struct archive *archive);
 
 /* A reader that uses no other node. */
 struct archive_reader *archive_reader_for_other_node(struct archive *archive, uint32_t shard,
-                                                     bool is_by_time, uint64_t after, uint64_t passed);
+                                                     bool is_by_time, uint64_t after,
+                                                     uint64_t passed);
 /* Returns 0 unless the reader has reached a gap. */
 uint64_t archive_reader_passed(const struct archive_reader *reader);

@@ -28,8 +28,12 @@ struct remote_reader *remote_reader_new(struct archive *archive, uint32_t shard,
                                         uint64_t after, uint64_t passed, bool has_gap)
 {
     struct remote_reader *reader = mem_zero(sizeof(*reader));
-    *reader = (struct remote_reader){
-        .archive = archive, .shard = shard, .flags = flags, .after = after, .passed = passed, .has_gap = has_gap};
+    *reader = (struct remote_reader){.archive = archive,
+                                     .shard = shard,
+                                     .flags = flags,
+                                     .after = after,
+                                     .passed = passed,
+                                     .has_gap = has_gap};
     return reader;
 }
 
@@ -173,7 +177,8 @@ static bool read_answer(struct remote_reader *reader, struct bytes answer)
     uint8_t status = read_u8(&fields);
     reader->shard_count = read_u32(&fields);
     uint64_t passed = read_u64(&fields);
-    if (fields.is_short || passed > INT64_MAX || status > REMOTE_ELSEWHERE || reader->shard_count > SHARD_SET_MAX) {
+    if (fields.is_short || passed > INT64_MAX || status > REMOTE_ELSEWHERE ||
+        reader->shard_count > SHARD_SET_MAX) {
         reader->shard_count = 0;
         return false;
     }

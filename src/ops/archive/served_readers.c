@@ -23,7 +23,8 @@ static struct served_reader *open_reader(struct archive *archive, struct bytes r
     uint32_t shard = read_u32(&fields);
     uint8_t flags = read_u8(&fields);
     uint64_t after = read_u64(&fields), passed = read_u64(&fields);
-    if (!fields_are_complete(&fields) || passed > INT64_MAX || shard >= archive->options.replicas->shard_count)
+    if (!fields_are_complete(&fields) || passed > INT64_MAX ||
+        shard >= archive->options.replicas->shard_count)
         return NULL;
     struct served_reader *served = mem_zero(sizeof(*served));
     served->shard = archive->shards[shard].shard;
