@@ -374,8 +374,9 @@ class Cluster:
         def has_stored(shard, goal):
             leader = self.leader(shard)
             info = self[leader].info()
+            absent = f"match={0 if info['placement_state'] == 'off' else goal}"
             return info["aof_buffer_length"] == info["aof_pending_bio_fsync"] == "0" and all(
-                int(fields(info.get(f"shard{shard}_peer{number}", "match=0"))["match"]) >= goal
+                int(fields(info.get(f"shard{shard}_peer{number}", absent))["match"]) >= goal
                 for number in self.running() if number != leader)
         for shard in range(self.shard_count):
             goal = int(shard_line(self.raft(self.leader(shard)), shard)["last"])

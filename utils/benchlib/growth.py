@@ -108,9 +108,13 @@ def splits():
 
         def rate_in_sweep():
             split(cluster)
-            return set_rate(cluster)
+            set_rate(cluster)  # Both halves begin without keys in memory.
+            rate = set_rate(cluster)
+            assert total(cluster, "sweeps_pending") > 0, "the sweep has ended too early"
+            return rate
         compare_row("rate during a sweep", "/s", "≥ 0.7",
-                    lambda: calm_down(cluster) or set_rate(cluster), rate_in_sweep)
+                    lambda: calm_down(cluster) or set_rate(cluster) and set_rate(cluster),
+                    rate_in_sweep)
         calm_down(cluster)
         before = total(cluster, "wal_bytes_written")
         split(cluster)

@@ -60,6 +60,11 @@ bool store_can_split_quickly(const struct store *store)
            store->memtable.size <= SPLIT_UNWRITTEN_SIZE;
 }
 
+bool store_sweeps_foreign_rows(const struct store *store)
+{
+    return store->foreign.is_on && store->sweep_pending;
+}
+
 bool store_can_clone(const struct store *store)
 {
     return store_has_flushed_split(store) && store->phase == STORE_PHASE_OPEN &&

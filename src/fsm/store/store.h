@@ -202,6 +202,8 @@ bool store_is_being_cloned(const struct store *store);
 void store_expect_split(struct store *store, bool is_expected);
 bool store_split_needs_flush(const struct store *store);
 bool store_can_split_quickly(const struct store *store);
+/* True while the sweep deletes the rows of the other half, which a snapshot would contain. */
+bool store_sweeps_foreign_rows(const struct store *store);
 /* Ends the hold, if there is one. Legal at any time; flushes still wait for the job of a clone. */
 void store_release_split(struct store *store);
 

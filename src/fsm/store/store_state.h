@@ -193,6 +193,11 @@ struct store {
     bool sweep_pending;
     bool sweep_again; /* new G rows became durable after the current pass had begun */
     struct sweep sweep;
+    struct {
+        bool is_on;        /* The sweep deletes foreign rows, or frees their space. */
+        uint64_t begun_ms; /* of the last job for this; 0: its rest has begun */
+        uint64_t due_ms;
+    } foreign;
     bool values_pending;   /* blob files may have dead values */
     uint64_t values_at_ms; /* earliest time of the next slice that moves values */
     struct store_vacuum vacuum;

@@ -260,6 +260,7 @@ static bool delete_foreign_rows(struct slice *slice, struct slot_range named)
 static bool delete_named_rows(struct slice *slice, const struct row_key *named)
 {
     ASSERT(named->kind == ROW_KIND_SWEEP); /* Any other row names data that is in use. */
+    slice->sweep->has_foreign |= named->sweep == ROW_SWEEP_FOREIGN;
     if (named->sweep == ROW_SWEEP_FOREIGN)
         return delete_foreign_rows(slice, named->kept);
     struct buf prefix = {0};

@@ -56,7 +56,8 @@ struct sweep {
     uint64_t bytes;     /* deleted bytes in the newest range */
     uint64_t keys_size; /* the part of `bytes` that is in keys */
 
-    bool finished; /* the pass has reached the last G row */
+    bool has_foreign; /* A slice has met foreign rows; the store resets this. */
+    bool finished;    /* the pass has reached the last G row */
     enum store_err err;
     struct buf error;
 };

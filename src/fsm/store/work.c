@@ -29,6 +29,8 @@ enum {
     /* Pause between two slices that move living values, each of at most about 16 MiB. It limits
      * their share of the disk's throughput. */
     VALUES_PAUSE_MS = 100,
+    FOREIGN_REST_FACTOR = 9,
+    FOREIGN_REST_MAX_MS = 5000,
     /* Blob files are also examined without a flush. If another program fills the disk, writes are
      * refused, so no flush may follow, although the files have dead values. */
     VALUES_PERIOD_MS = 10000,
@@ -336,15 +338,22 @@ static bool range_is_due(struct store *store)
     return may_reclaim && sweep_next_range(&store->sweep, &store->work.first, &store->work.last);
 }
 
-/* Returns a job that frees disk space, or NULL. Without room, only the jobs that read can run. If
- * they find work, store_counters.deletions increases, and the node makes room for it. */
-static struct job *prepare_freeing_job(struct store *store)
+/* No client has asked for the sweep after a split. So while clients write, each of its jobs and the
+ * flush of its deletes are followed by a rest. */
+static bool foreign_sweep_rests(struct store *store)
 {
-    bool may_write = !store->lacks_room;
-    bool is_held = store_holds_split(store);
-    /* The clone of a split would wait for these jobs, and they would rewrite shared files. */
-    if (is_held && store->vacuum.pace != STORE_PACE_SCARCE)
-        return NULL;
+    if (store->foreign.begun_ms != 0) {
+        uint64_t rest_ms = (store->now_ms - store->foreign.begun_ms) * FOREIGN_REST_FACTOR;
+        store->foreign.due_ms =
+            store->now_ms + (rest_ms < FOREIGN_REST_MAX_MS ? rest_ms : FOREIGN_REST_MAX_MS);
+        store->foreign.begun_ms = 0;
+    }
+    return store->foreign.is_on && store->vacuum.pace == STORE_PACE_BUSY &&
+           store->now_ms < store->foreign.due_ms;
+}
+
+static struct job *prepare_sweeping_job(struct store *store, bool may_write, bool is_held)
+{
     if (may_write && range_is_due(store))
         return prepare_job(store, WORK_RECLAIM, run_reclaim_job);
     if (store->sweep_pending && !is_held &&
@@ -352,6 +361,25 @@ static struct job *prepare_freeing_job(struct store *store)
         store->sweep.kv = store->kv;
         store->sweep.own = store->split.own;
         return prepare_job(store, WORK_SWEEP, run_sweep_job);
+    }
+    store->foreign.is_on &= store->sweep_pending;
+    return NULL;
+}
+
+/* Returns a job that frees disk space, or NULL. Without room, only the jobs that read can run. If
+ * they find work, store_counters.deletions increases, and the node makes room for it. */
+static struct job *prepare_freeing_job(struct store *store)
+{
+    bool may_write = !store->lacks_room;
+    bool is_held = store_holds_split(store);
+    /* The clone of a split would wait for these jobs, and they would rewrite shared files. */
+    if ((is_held || store->expects_split) && store->vacuum.pace != STORE_PACE_SCARCE)
+        return NULL;
+    struct job *job =
+        foreign_sweep_rests(store) ? NULL : prepare_sweeping_job(store, may_write, is_held);
+    if (job != NULL) {
+        store->foreign.begun_ms = store->now_ms;
+        return job;
     }
     if (may_write && values_are_due(store)) {
         store->values_pending = false;
@@ -395,8 +423,7 @@ struct job *store_maintenance_begin(struct store *store, uint64_t now_ms)
         store->counters.memtable_writes++;
         return prepare_job(store, WORK_WRITE_MEMTABLE, run_memtable_job);
     }
-    if (store->is_closing || !sweep_edits_are_flushed(store) ||
-        ((store->expects_split || store_holds_split(store)) && !store->lacks_room))
+    if (store->is_closing || !sweep_edits_are_flushed(store))
         return NULL;
     if (store->has_closed_tables && !store->lacks_room)
         return prepare_job(store, WORK_OPEN_TABLES, run_open_tables_job);
@@ -473,6 +500,8 @@ static void finish_sweep_job(struct store *store)
     ASSERT(store->sweep.kv != NULL && store->sweep_pending);
     struct sweep *sweep = &store->sweep;
     sweep->kv = NULL;
+    store->foreign.is_on |= sweep->has_foreign;
+    sweep->has_foreign = false;
     if (sweep->edit_count > 0)
         store_note_deletes(store);
     if (sweep->err != STORE_OK)

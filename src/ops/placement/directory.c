@@ -30,7 +30,7 @@ struct known_shard {
     /* The last announcement of this node; sent_term 0: it does not lead. */
     uint64_t sent_term, sent_index;
     /* The last one of another node. */
-    bool is_splitting;
+    enum split_work split_work;
     uint64_t term, change_count;
 };
 
@@ -70,12 +70,15 @@ const struct slot_table *shard_directory_table(const struct shard_directory *dir
     return &directory->table;
 }
 
-bool shard_directory_is_splitting(const struct shard_directory *directory, uint32_t shard)
+enum split_work shard_directory_split_work(const struct shard_directory *directory, uint32_t shard)
 {
     struct pending_split split;
-    return shard_may_execute(shard_at(directory, shard))
-               ? shard_pending_split(shard_at(directory, shard), &split)
-               : directory->shards[shard].is_splitting;
+    if (!shard_may_execute(shard_at(directory, shard)))
+        return directory->shards[shard].split_work;
+    if (shard_pending_split(shard_at(directory, shard), &split))
+        return SPLIT_WORK_CLONES;
+    return shard_sweeps_foreign_rows(shard_at(directory, shard)) ? SPLIT_WORK_SWEEP
+                                                                 : SPLIT_WORK_NONE;
 }
 
 /* ---- nodes ---- */
@@ -148,7 +151,7 @@ static void append_announcement(struct shard_directory *directory, uint32_t id, 
     put_u64(out, position.stamp_us);
     put_sized(out, position.members);
     put_sized(out, position.lineage);
-    put_u8(out, shard_directory_is_splitting(directory, id));
+    put_u8(out, (uint8_t)shard_directory_split_work(directory, id));
     put_u64(out, shard_store_counters(shard).changes);
     put_u64(out, archived.on_since_us);
     put_u64(out, archived.changed_us);
@@ -256,19 +259,19 @@ static bool read_announcement(struct shard_directory *directory, uint64_t node,
     position.stamp_us = read_u64(fields);
     position.members = read_sized(fields);
     position.lineage = read_sized(fields);
-    bool is_splitting = read_u8(fields) != 0;
+    uint8_t split_work = read_u8(fields);
     uint64_t change_count = read_u64(fields);
     archived.on_since_us = read_u64(fields);
     archived.changed_us = read_u64(fields);
     struct bytes summary = read_sized(fields);
-    if (fields->is_short || id == 0)
+    if (fields->is_short || id == 0 || split_work > SPLIT_WORK_SWEEP)
         return false;
     /* The sender repeats it when this node reports more shards. */
     if (id >= options->replicas->shard_count ||
         !shard_receive_announcement(shard_at(directory, id), node, &position))
         return true;
     shard_set_add(announced, id);
-    directory->shards[id].is_splitting = is_splitting;
+    directory->shards[id].split_work = split_work;
     count_changes(directory, id, position.applied_term, change_count);
     archive_set_summary(options->archive, id, archived);
     return exec_receive_summary(options->exec, id, summary);

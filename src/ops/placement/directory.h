@@ -33,7 +33,8 @@ void shard_directory_send(struct shard_directory *directory);
 /* The node may be this one. Returns false if it has sent no report to this process. */
 MUST_USE bool shard_directory_find_node(const struct shard_directory *directory, uint64_t node,
                                         struct node_report *out);
-/* Returns whether the members of the shard cannot change, because of a split. */
-bool shard_directory_is_splitting(const struct shard_directory *directory, uint32_t shard);
+/* What is left to do of the last split of a shard, at its leader. */
+enum split_work { SPLIT_WORK_NONE, SPLIT_WORK_CLONES, SPLIT_WORK_SWEEP };
+enum split_work shard_directory_split_work(const struct shard_directory *directory, uint32_t shard);
 /* Returns the largest table that another node has sent. It may have no shards. */
 const struct slot_table *shard_directory_table(const struct shard_directory *directory);

@@ -226,7 +226,8 @@ static void describe_shard(struct placement *placement, const struct members *cl
     struct members members;
     *out = (struct planner_shard){
         .has_leader = id == 0 ? shard_leader(shard) != 0 : leads || shard_announcer(shard) != 0,
-        .is_splitting = shard_directory_is_splitting(placement->directory, id),
+        .is_splitting = shard_directory_split_work(placement->directory, id) == SPLIT_WORK_CLONES,
+        .is_sweeping = shard_directory_split_work(placement->directory, id) == SPLIT_WORK_SWEEP,
         .slots = slot_map_range(options->slot_map, id),
         .size = counters_shard_data_size(options->exec, id),
     };

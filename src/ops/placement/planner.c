@@ -99,7 +99,7 @@ static void begin(struct planner *planner)
         FOR_EACH_NODE(shard->members & ~shard->voters, at)
             expect_arrival(planner, shard, at);
         planner->is_busy[id] = !shard->has_leader || shard->is_splitting;
-        planner->plan->is_waiting |= planner->is_busy[id];
+        planner->plan->is_waiting |= planner->is_busy[id] || shard->is_sweeping;
     }
 }
 
@@ -282,7 +282,8 @@ static void add_missing_replicas(struct planner *planner)
 static bool may_improve(const struct planner *planner, uint32_t id)
 {
     const struct planner_shard *shard = &planner->view->shards[id];
-    return !planner->is_busy[id] && (shard->members & (~planner->up | planner->leaving)) == 0 &&
+    return !planner->is_busy[id] && !shard->is_sweeping &&
+           (shard->members & (~planner->up | planner->leaving)) == 0 &&
            count_of(shard->members) == planner->view->replicas;
 }
 

@@ -33,6 +33,7 @@ struct planner_node {
 struct planner_shard {
     bool has_leader;
     bool is_splitting; /* Its members cannot change. */
+    bool is_sweeping;  /* Its snapshots would still contain the other half. */
     struct slot_range slots;
     uint64_t size;            /* bytes */
     uint64_t members, voters; /* a bit for each position in `nodes` */

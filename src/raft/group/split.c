@@ -46,6 +46,11 @@ bool shard_can_split_quickly(const struct shard *shard)
     return store_can_split_quickly(shard->fsm.store);
 }
 
+bool shard_sweeps_foreign_rows(const struct shard *shard)
+{
+    return store_sweeps_foreign_rows(shard->fsm.store);
+}
+
 bool shard_can_clone(const struct shard *shard)
 {
     return store_can_clone(shard->fsm.store);

@@ -26,6 +26,7 @@ MUST_USE bool shard_pending_split(const struct shard *shard, struct pending_spli
 void shard_expect_split(struct shard *shard, bool is_expected);
 bool shard_split_needs_flush(const struct shard *shard);
 bool shard_can_split_quickly(const struct shard *shard);
+bool shard_sweeps_foreign_rows(const struct shard *shard);
 
 bool shard_holds_split(const struct shard *shard);
 bool shard_is_flushed_or_held(const struct shard *shard); /* fsm_is_flushed_or_held */

@@ -63,6 +63,7 @@ struct membership {
     uint64_t links_version; /* version of the member lists to which the links were last adapted */
 
     uint16_t own_tls_port;
+    bool awaits_learner;              /* of a placed shard that this node leads */
     struct report reports[PEERS_MAX]; /* of other nodes */
     struct report sent_report;
     uint64_t report_sent_us;

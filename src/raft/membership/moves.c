@@ -41,6 +41,7 @@ static bool promote_learner(struct membership *membership, uint32_t id)
     struct raft_peer_status peers[RAFT_MEMBERS_MAX];
     size_t count = shard_peers(shard, peers);
     for (size_t i = 0; i < count; i++) {
+        membership->awaits_learner |= !peers[i].is_voter;
         if (peers[i].is_voter ||
             !(peers[i].has_confirmed_rows || NODE_MUTANT(moves_promote_without_rows)))
             continue;
@@ -58,7 +59,8 @@ static void add_learner(struct membership *membership, uint32_t id, uint64_t nod
         return;
     struct member member = *known;
     member.is_voter = false;
-    (void)membership_propose_change(membership, id, RAFT_ADD_LEARNER, &member);
+    membership->awaits_learner |=
+        membership_propose_change(membership, id, RAFT_ADD_LEARNER, &member);
 }
 
 /* The next leader gets the order again. */
@@ -77,6 +79,7 @@ void moves_step(struct membership *membership, uint32_t id)
     const struct shard *shard = replicas_get(membership->options.replicas, id);
     struct membership_move move = membership->upkeep[id].move;
     membership->upkeep[id].move = (struct membership_move){0};
+    membership->awaits_learner |= !shard_members_are_committed(shard);
     if (!shard_members_are_committed(shard))
         return;
     bool is_current =

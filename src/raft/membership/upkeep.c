@@ -10,6 +10,7 @@ typedef unsigned long long ull;
 
 enum {
     STEP_US = 200000,
+    MOVE_STEP_US = 25000, /* The next move to a node waits for the promotion of this one. */
     BALANCE_US = 1000000,
     /* A member is removed from another shard only after it has been missing in shard 0 for this
      * long, because this node's copy of shard 0 may be out of date for a moment. */
@@ -214,7 +215,8 @@ void membership_step(struct membership *membership, uint64_t boot_us)
     ASSERT(boot_us >= membership->now_us);
     membership->now_us = boot_us;
     scaling_note_own_membership(membership);
-    if (boot_us - membership->stepped_us >= STEP_US) {
+    if (boot_us - membership->stepped_us >= (membership->awaits_learner ? MOVE_STEP_US : STEP_US)) {
+        membership->awaits_learner = false;
         membership->stepped_us = boot_us;
         scaling_update_own_state(membership);
         rejoin_report_missing_log(membership);
