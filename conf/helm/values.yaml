@@ -11,8 +11,10 @@ secret: ""
 
 # The members follow this number. 0 stops all pods, and removes no member.
 replicas: 3
-# The number of shards cannot change later.
+# The number of shards at the first start.
 shards: 1
+# How long a pod may take to stop. After RAFT GROW, a removed one first gives its data to the others.
+stopSeconds: 120
 
 # Directives of conf/quoin.conf. A list gives one line for each element.
 config: {}

@@ -20,7 +20,7 @@ from kubernetes_api import (BRIDGE, FILES, PROGRAMS, VARIABLES, api, send, start
                             start_control_plane, wait_until_it_answers)
 from machine import ISOLATED, prepare_namespaces, read, run, write
 from options import ROOT
-from quoin import ENDED_LOGS, same, wait_for
+from quoin import ENDED_LOGS, parse_info, same, wait_for
 from resp import Client
 
 MINIO = f"{ROOT}/build/conda/minio/bin/minio"
@@ -155,6 +155,34 @@ def test_the_members_follow_the_replicas_and_clients_notice_nothing(kubelet):
         release.wait_for_size(3)
         same([release.call("GET", "k", host=host) for host in release.addresses()], [b"kept"] * 3)
         shell("helm uninstall quoin")
+
+
+@pytest.mark.soak
+def test_after_raft_grow_the_shards_follow_the_replicas(kubelet):
+    def wait_for_shares(shares):
+        def find_shares():
+            infos = [parse_info(release.call("INFO", "raft", host=host))
+                     for host in release.addresses()]
+            return [(info["placement_state"], int(info["placement_own_shards"])) for info in infos]
+        release.wait_for_size(len(shares))
+        wait_for(lambda: find_shares() == [("settled", one) for one in shares], SECONDS, "shares")
+
+    with showing_logs(kubelet):
+        shell(f"""kubectl create secret generic grow --from-literal='a.conf=cluster-secret b' \
+                --from-literal='b.conf=requirepass a'
+            helm install quoin-g {REQUIRED},secret=grow,stopSeconds=600 \
+                --set-string config.enable-debug-command=yes""")
+        release = Release(kubelet, "quoin-g", "a")
+        release.wait_for_size(3)
+        same(release.call("RAFT", "GROW"), b"OK")
+        with release.writing():
+            wait_for_shares([13] * 3)
+            shell("kubectl scale statefulset quoin-g --replicas=5")
+            release.wait_for_size(5)
+            wait_for(lambda: b"placement_state:settled" in release.call("INFO", "raft"), SECONDS)
+            shell("kubectl scale statefulset quoin-g --replicas=3")
+            wait_for_shares([21] * 3)
+        shell("helm uninstall quoin-g")
 
 
 def test_corrected_values_reach_stuck_pods_but_wrong_ones_replace_no_pod_that_has_served(kubelet):

@@ -80,7 +80,7 @@ class Pod:
                 found[one["name"]] = self.files_of({"configMap": source})[source["key"]]
                 continue
             label = one["valueFrom"]["fieldRef"]["fieldPath"].split("'")[1]
-            found[one["name"]] = self.metadata["labels"][label]
+            found[one["name"]] = self.metadata["labels"].get(label, "")
         return found
 
     def start(self, container):

@@ -36,7 +36,7 @@ include /etc/quoin/conf.d/*.conf
 
 {{- define "quoin.directives" -}}
 {{- $own := include "quoin.ownDirectives" . }}
-{{- $taken := print "\nnode \ncluster-announce-ip \n" $own }}
+{{- $taken := print "\nnode \nzone \ncluster-announce-ip \n" $own }}
 {{- $own }}
 {{- range $name, $value := .Values.config }}
 {{- if contains (print "\n" (lower $name) " ") $taken }}

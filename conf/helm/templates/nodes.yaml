@@ -30,7 +30,7 @@ spec:
       annotations: {{ merge $checksum .Values.podAnnotations | toJson }}
     spec: {{- include "quoin.pod" . | nindent 6 }}
       serviceAccountName: {{ $name }}
-      terminationGracePeriodSeconds: 120
+      terminationGracePeriodSeconds: {{ int .Values.stopSeconds }}
       {{- if eq .Values.spread.machines "required" }}
       affinity:
         podAntiAffinity:
@@ -85,10 +85,12 @@ spec:
       containers:
         - name: quoin {{- include "quoin.container" . | nindent 10 }}
           command: [
-            quoin-server, /etc/quoin/chart/quoin.conf, --node, $(NODE),
+            quoin-server, /etc/quoin/chart/quoin.conf, --node, $(NODE), --zone, $(ZONE),
             --cluster-announce-ip, {{ include "quoin.host" . | replace "*" "$(NODE)" }}]
           env:
             - {{- include "quoin.nodeVariable" . | nindent 14 }}
+            - name: ZONE  # empty unless Kubernetes copies this label from the machine
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
           ports:
             - {name: redis, containerPort: 6379}
             - {name: http, containerPort: 6390}
