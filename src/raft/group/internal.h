@@ -75,8 +75,8 @@ struct shard {
     uint64_t reads_confirmed; /* the newest heartbeat round that a quorum has answered */
     struct members members;   /* the newest configuration in the log, with addresses */
     uint64_t members_version;
-    struct members first_members; /* the members at the start, or when the rows were lost */
-    uint64_t tail_max;            /* see struct shard_options */
+    struct buf first_members; /* encoded; at the start, or when the rows were lost */
+    uint64_t tail_max;        /* see struct shard_options */
     uint64_t apply_backlog_max;
     uint64_t
         lowered_at; /* the applied index when this limit was lowered; see shard_backlog_start */
@@ -171,6 +171,8 @@ bool shard_contradicts_stamp(const struct shard *shard, uint64_t index, uint64_t
 /* Reads the newest configuration from the log again. Call this after the log has grown or entries
  * were removed. */
 void shard_reload_members(struct shard *shard);
+
+void shard_set_first_members(struct shard *shard, const struct members *members);
 
 /* Converts a member list into a configuration for the Raft core of this node. */
 struct raft_membership shard_membership_of(const struct shard *shard, const struct members *members,

@@ -48,13 +48,19 @@ static struct bytes find_newest_members(const struct shard *shard, uint64_t inde
     return store_applied(shard->fsm.store).members;
 }
 
+void shard_set_first_members(struct shard *shard, const struct members *members)
+{
+    buf_clear(&shard->first_members);
+    members_append(&shard->first_members, members);
+}
+
 void shard_reload_members(struct shard *shard)
 {
     struct bytes newest = find_newest_members(shard, raft_last_index(shard->raft));
+    if (newest.size == 0 && shard_has_lost_rows(shard))
+        newest = buf_bytes(&shard->first_members);
     bool is_good = members_decode(newest, &shard->members);
     ASSERT(is_good); /* the members were checked when they were stored */
-    if (newest.size == 0 && shard_has_lost_rows(shard))
-        shard->members = shard->first_members;
     ASSERT(shard->members.count == raft_membership(shard->raft)->members.count);
     shard->members_version++;
 }

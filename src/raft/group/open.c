@@ -308,7 +308,7 @@ static bool start_shard(struct shard *shard, const struct shard_options *options
         shard_set_start_reason(shard, buf_bytes(error));
     shard->raft = new_raft(shard, options, &group, applied, &members, fit == FIT_ROWS_LOST);
     ASSERT(raft_last_index(shard->raft) == entry_log_last(&shard->log));
-    shard->first_members = members;
+    shard_set_first_members(shard, &members);
     shard_reload_members(shard);
     shard->pending = mem_zero(MARKS_START * sizeof(*shard->pending));
     shard->pending_mask = MARKS_START - 1;
@@ -394,6 +394,7 @@ void shard_close(struct shard *shard)
     entry_log_fini(&shard->replaced);
     raft_free(shard->raft);
     shard_free_announcement(shard);
+    buf_free(&shard->first_members);
     mem_free(shard->pending);
     buf_free(&shard->recovery.reason);
     mem_free(shard);

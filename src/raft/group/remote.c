@@ -142,10 +142,12 @@ void shard_import_nothing(struct shard *shard, struct store_import *import,
 void shard_adopt_nothing(struct shard *shard, struct store_import *import,
                          const struct store_meta *position)
 {
-    bool is_good = members_decode(position->members, &shard->first_members);
+    struct members members;
+    bool is_good = members_decode(position->members, &members);
     ASSERT(is_good && shard->is_frozen); /* The announcement was checked. */
+    shard_set_first_members(shard, &members);
     struct raft_membership membership =
-        shard_membership_of(shard, &shard->first_members, position->applied_index);
+        shard_membership_of(shard, &members, position->applied_index);
     raft_leave_at(shard->raft, position->applied_index, position->applied_term, &membership);
     bool is_adopted = fsm_import_adopt(&shard->fsm, import);
     ASSERT(is_adopted);

@@ -155,7 +155,7 @@ static bool discard_rows(struct shard *shard)
     ASSERT(is_good && !shard->has_lost_rows); /* the members were checked when they were stored */
     if (!store_give_up_rows(shard->fsm.store))
         return false;
-    shard->first_members = members;
+    shard_set_first_members(shard, &members);
     shard->has_lost_rows = true;
     shard->catch_up.has_caught_up = false;
     shard->catch_up.leader_term = 0;
