@@ -72,14 +72,15 @@ static bool awaits_sync(const struct shard *shard)
 }
 
 /* The completion of a job activates no shard, so a shard is active until its jobs have ended. A
- * shard without a leader or without rows is always active, because many components poll it then. */
+ * shard that awaits a leader or its rows is always active, because many components poll it then. */
 bool active_set_needs_visit(const struct active_set *active_set, uint32_t id)
 {
     const struct shard *shard = replicas_get(active_set->replicas, id);
     return shard_set_has(&active_set->requested, id) || shard->promised_to < shard->pending_to ||
            shard_applied_index(shard) < shard_commit_index(shard) || shard_leader(shard) == 0 ||
-           shard->is_frozen || shard->has_lost_rows || fsm_is_busy(&shard->fsm) ||
-           shard->fsm.flush_state != FSM_FLUSH_IDLE || shard_has_due_compaction(shard);
+           shard->is_frozen || (shard->has_lost_rows && !shard_is_elsewhere(shard)) ||
+           fsm_is_busy(&shard->fsm) || shard->fsm.flush_state != FSM_FLUSH_IDLE ||
+           shard_has_due_compaction(shard);
 }
 
 void active_set_deactivate(struct active_set *active_set, uint32_t id)

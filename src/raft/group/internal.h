@@ -149,6 +149,12 @@ static inline bool shard_has_proposed_split(const struct shard *shard)
 
 void shard_free_announcement(struct shard *shard);
 
+/* True if the shard has no rows here, and the last announcement does not list this node. */
+static inline bool shard_is_elsewhere(const struct shard *shard)
+{
+    return shard->has_lost_rows && shard->announced != NULL && shard->announced->lacks_this_node;
+}
+
 /* ---- open.c ---- */
 void shard_set_start_reason(struct shard *shard, struct bytes why);
 

@@ -41,7 +41,10 @@ uint64_t shard_deadline_us(const struct shard *shard)
     if (shard->is_frozen)
         return UINT64_MAX; /* the end of the import job will wake the event loop */
     bool is_now = raft_has_output(shard->raft) || must_end_term_for_split(shard);
-    return is_now ? 0 : raft_deadline(shard->raft);
+    if (is_now)
+        return 0;
+    /* A node that is no member does not campaign, so the periodic scan suffices for its timer. */
+    return shard_is_elsewhere(shard) ? UINT64_MAX : raft_deadline(shard->raft);
 }
 
 /* ---- storing ---- */
