@@ -6,6 +6,7 @@
 #include "exec/replica/txn_positions.h"
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
+#include "raft/group/active_set.h"
 #include "router/forward/origin.h"
 
 void exec_append_summary(const struct exec *exec, uint32_t shard, struct buf *out)
@@ -39,7 +40,11 @@ bool exec_receive_summary(struct exec *exec, uint32_t shard, struct bytes summar
     struct exec_shard *es = &exec->shards[shard];
     if (shard_is_remote(es->shard) && !exec->tracks_changes)
         advance_to(es, shard_announced_position(es->shard).applied_index, bytes_of(NULL, 0));
-    return remote_shard_read_summary(&es->remote, summary);
+    uint64_t size = es->remote.data_size;
+    bool is_valid = remote_shard_read_summary(&es->remote, summary);
+    if (es->remote.data_size != size) /* The sizes of idle shards are cached. */
+        shard_request_turn(es->shard);
+    return is_valid;
 }
 
 void exec_report_remote_entry(struct exec *exec, uint32_t shard, uint64_t index, struct bytes rows)

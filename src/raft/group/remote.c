@@ -80,6 +80,14 @@ static void copy_members(struct shard *shard, struct bytes encoded, const struct
     shard->members_version++;
 }
 
+/* Each complete report repeats the announcements of idle shards. */
+static bool is_news(const struct shard_announced *announced, uint64_t leader,
+                    const struct store_meta *position)
+{
+    return leader != announced->leader || position->applied_term != announced->term ||
+           position->applied_index != announced->position.applied_index;
+}
+
 bool shard_receive_announcement(struct shard *shard, uint64_t leader,
                                 const struct store_meta *position)
 {
@@ -91,7 +99,7 @@ bool shard_receive_announcement(struct shard *shard, uint64_t leader,
         position->stamp_us > INT64_MAX || !lineage_is_valid(position->lineage) ||
         !members_decode(position->members, &members) || !members_have_voter(&members))
         return false;
-    bool was_remote = shard_is_remote(shard);
+    bool was_remote = shard_is_remote(shard), is_new = is_news(announced, leader, position);
     if (!bytes_equal(position->members, buf_bytes(&announced->encoded_members)))
         copy_members(shard, position->members, &members);
     buf_clear(&announced->lineage);
@@ -103,7 +111,7 @@ bool shard_receive_announcement(struct shard *shard, uint64_t leader,
                                               .stamp_us = position->stamp_us,
                                               .members = buf_bytes(&announced->encoded_members),
                                               .lineage = buf_bytes(&announced->lineage)};
-    if (was_remote || shard_is_remote(shard))
+    if (is_new && (was_remote || shard_is_remote(shard)))
         shard_request_turn(shard);
     return true;
 }
