@@ -144,8 +144,8 @@ void node_welcome_origins(struct node *node)
 {
     if (node->origin == NULL)
         return;
-    if (forward_server_take_news(node->forward_server))
-        active_set_request_turn_of_all(node->replicas.active_set);
+    for (uint32_t id; forward_server_take_news(node->forward_server, &id);)
+        shard_request_turn(node_shard(node, id));
     uint64_t index;
     ACTIVE_SET_FOR_EACH(&node->replicas, id) {
         if (!loan_newest_executed_index(node->exec, id, 0, &index) || index == 0)

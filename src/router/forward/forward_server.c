@@ -37,6 +37,7 @@ struct forward_server_shard {
     struct list visits;
     struct buf reads; /* the received samples */
     struct deletion_pace pace;
+    bool has_news; /* see forward_server_take_news */
 };
 
 struct pending {
@@ -80,7 +81,7 @@ struct forward_server {
     struct list ready;         /* clients that may have work */
     struct list stalled;       /* the same, but too many results wait */
     struct list dropped;
-    bool has_news;      /* see forward_server_take_news */
+    bool has_news;      /* A shard may have news. */
     size_t unanswered;  /* the sum of all clients */
     struct buf started; /* the request that forward_server_next_work has returned last */
 };
@@ -225,7 +226,8 @@ void forward_server_release_client(struct forward_server *server,
     ASSERT(client->is_dropped && client->visit->dropped > 0);
     struct visit *visit = client->visit;
     visit->dropped--;
-    server->has_news |= visit->dropped == 0 && !visit->is_welcome;
+    if (visit->dropped == 0 && !visit->is_welcome)
+        server->has_news = server->shards[visit->shard].has_news = true;
     free_client(client);
     free_visit_if_unused(visit);
 }
@@ -536,17 +538,21 @@ static void forget_client(struct forward_server *server, uint64_t node, uint64_t
     }
 }
 
-bool forward_server_take_news(struct forward_server *server)
+bool forward_server_take_news(struct forward_server *server, uint32_t *shard)
 {
-    bool has_news = server->has_news;
+    for (*shard = 0; server->has_news && *shard < server->shard_count; ++*shard) {
+        if (!server->shards[*shard].has_news)
+            continue;
+        server->shards[*shard].has_news = false;
+        return true;
+    }
     server->has_news = false;
-    return has_news;
+    return false;
 }
 
 bool forward_server_receive(struct forward_server *server, uint64_t node,
                             const struct forward_message *message)
 {
-    server->has_news |= message->kind == FORWARD_ENTER || message->kind == FORWARD_OPEN;
     if (message->kind == FORWARD_FORGET) {
         forget_client(server, node, message->client);
         return true;
@@ -562,6 +568,8 @@ bool forward_server_receive(struct forward_server *server, uint64_t node,
      * that of the message, and the origin enters again in that term. */
     if (message->shard >= server->shard_count)
         return true;
+    if (message->kind == FORWARD_ENTER || message->kind == FORWARD_OPEN)
+        server->has_news = server->shards[message->shard].has_news = true;
     if (message->kind == FORWARD_ENTER) {
         bool is_valid = message->incarnation != 0 && message->term != 0;
         if (is_valid)

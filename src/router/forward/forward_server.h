@@ -165,9 +165,9 @@ void forward_server_finish_request(struct forward_server *server,
 void forward_server_answer(struct forward_server *server, struct forward_server_client *client,
                            uint64_t number, const struct forward_server_result *result);
 
-/* Returns whether an origin has begun to wait for forward_server_welcome_origins or
- * forward_server_send_receipts since the last call, in any shard. */
-bool forward_server_take_news(struct forward_server *server);
+/* Takes the next shard in which an origin has begun to wait for forward_server_welcome_origins or
+ * forward_server_send_receipts. Returns false if there is none. */
+bool forward_server_take_news(struct forward_server *server, uint32_t *shard);
 
 /* Sets shard_slots_version, before the leadership with which it becomes valid. An origin node that
  * knows fewer shards sends no requests. */
