@@ -5,7 +5,8 @@
 #include "raft/health/internal.h"
 
 enum {
-    STEP_US = 5000, /* minimum time between two steps */
+    STEP_US = 5000,         /* minimum time between two steps */
+    STEP_US_PER_SHARD = 64, /* A step visits all shards, so it is rarer if there are many. */
     /* The loop sleeps for at most 0.1 s. Of a longer time between two steps, only this counts. */
     PAUSE_MAX_US = 250000,
 };
@@ -56,7 +57,8 @@ bool health_step(struct health *health, uint64_t boot_us)
 {
     ASSERT(health->shards != NULL && boot_us >= health->boot_us);
     uint64_t passed_us = boot_us - health->boot_us;
-    if (passed_us < STEP_US && !health->is_step_due)
+    uint64_t shards_us = (uint64_t)health->subjects.replicas->shard_count * STEP_US_PER_SHARD;
+    if ((passed_us < STEP_US || passed_us < shards_us) && !health->is_step_due)
         return false;
     health->is_step_due = false;
     health->boot_us = boot_us;
