@@ -31,7 +31,7 @@ struct known_shard {
     uint64_t sent_term, sent_index;
     /* The last one of another node. */
     bool is_splitting;
-    uint64_t term, change_count;
+    uint64_t sender, term, change_count;
 };
 
 struct shard_directory {
@@ -268,17 +268,20 @@ static bool read_announcement(struct shard_directory *directory, uint64_t node,
         !shard_receive_announcement(shard_at(directory, id), node, &position))
         return true;
     shard_set_add(announced, id);
+    directory->shards[id].sender = node;
     directory->shards[id].is_splitting = is_splitting;
     count_changes(directory, id, position.applied_term, change_count);
     archive_set_summary(options->archive, id, archived);
     return exec_receive_summary(options->exec, id, summary);
 }
 
+/* Each complete report causes this scan, so it reads only the shards of the sender. */
 static void forget_leaderships(struct shard_directory *directory, uint64_t node,
                                const struct shard_set *kept)
 {
     REPLICAS_FOR_EACH(directory->options->replicas, id) {
-        if (shard_announcer(shard_at(directory, id)) == node && !shard_set_has(kept, id))
+        if (directory->shards[id].sender == node && !shard_set_has(kept, id) &&
+            shard_announcer(shard_at(directory, id)) == node)
             shard_forget_announcer(shard_at(directory, id));
     }
 }
