@@ -299,6 +299,21 @@ static void add_missing_zone(struct planner *planner, uint32_t id)
         add_replica(planner, id, at);
 }
 
+static double find_highest_use(const struct planner *planner, uint64_t nodes)
+{
+    double highest = 0;
+    FOR_EACH_NODE(nodes, at)
+        highest = use_of(planner, at, 0) > highest ? use_of(planner, at, 0) : highest;
+    return highest;
+}
+
+/* Returns whether it is worthwhile to move this weight to the node from a disk of this use. */
+static bool would_relieve(const struct planner *planner, uint32_t at, uint64_t weight, double use)
+{
+    return use_of(planner, at, weight + weight / 4) < use &&
+           use_of(planner, at, 0) * IMBALANCE_MIN < use;
+}
+
 /* Returns the emptiest node that could relieve a member of the shard, or NOBODY. It must be nearer
  * to the use `lowest` than to that of this member. */
 static uint32_t find_emptier_node(struct planner *planner, uint32_t id, double lowest)
@@ -308,13 +323,16 @@ static uint32_t find_emptier_node(struct planner *planner, uint32_t id, double l
     uint32_t best = NOBODY;
     if (!may_improve(planner, id))
         return NOBODY;
+    double fullest = find_highest_use(planner, shard->members);
     FOR_EACH_NODE(find_candidates(planner, shard, 2 * shard->size), at) {
+        if (!would_relieve(planner, at, weight, fullest)) /* choose_surplus costs more. */
+            continue;
         planner->load[at] += weight;
         uint32_t from = choose_surplus(planner, shard->members | bit(at));
         planner->load[at] -= weight;
         double fuller = use_of(planner, from, 0), use = use_of(planner, at, 0);
-        if (from != at && use_of(planner, at, weight + weight / 4) < fuller &&
-            use * IMBALANCE_MIN < fuller && use - lowest <= fuller - use &&
+        if (from != at && would_relieve(planner, at, weight, fuller) &&
+            use - lowest <= fuller - use &&
             (best == NOBODY || use_of(planner, at, weight) < use_of(planner, best, weight)))
             best = at;
     }
