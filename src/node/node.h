@@ -76,6 +76,9 @@ enum node_state {
 };
 uint64_t node_next_epoch(const struct node *node);
 
+/* Returns how long the event loop may sleep: until the nearest deadline of clients, shards,
+ * commands and links. */
+int64_t node_max_sleep_us(struct node *node);
 /* Waits for events until the next deadline, or not at all if may_wait is false. */
 struct net_events node_poll(struct node *node, bool may_wait);
 /* Runs one turn of the event loop. events: the result of node_poll. */

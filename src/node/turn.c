@@ -24,9 +24,7 @@ enum {
 
 /* ---- poll ---- */
 
-/* Returns how long the event loop may sleep: until the nearest deadline of clients, shards,
- * commands and links. */
-static int64_t max_sleep_us(struct node *node)
+int64_t node_max_sleep_us(struct node *node)
 {
     if (exec_has_work(node->exec) || node_has_forwarded_work(node) ||
         admin_needs_turn(node->admin) || cuts_need_turn(node->cuts))
@@ -65,7 +63,7 @@ struct net_events node_poll(struct node *node, bool may_wait)
     ASSERT(node->loop != NULL || !node->options.has_threads);
     if (node->loop == NULL)
         return (struct net_events){0};
-    return net_poll(node->loop, may_wait ? max_sleep_us(node) : 0);
+    return net_poll(node->loop, may_wait ? node_max_sleep_us(node) : 0);
 }
 
 /* Reads everything from the descriptor. Otherwise it would stay readable, and the next poll would
