@@ -20,6 +20,7 @@ enum {
     LOG_SLOW_US = 1000,
     LOG_SYNC_SLOW_US = 20000, /* the same limit if the event loop thread may also sync the log */
     LOG_SLOW_SHARE = 100,
+    IDLE_CHECKS_MAX = 64, /* shards that check_idle_shards visits in one turn */
 };
 
 /* ---- poll ---- */
@@ -227,6 +228,21 @@ static void flush_shards(struct node *node)
     }
 }
 
+/* Of many shards, each turn checks another part. */
+static void check_idle_shards(const struct node *node)
+{
+    const struct active_set *active_set = node->replicas.active_set;
+    uint32_t parts = (node->replicas.shard_count + IDLE_CHECKS_MAX - 1) / IDLE_CHECKS_MAX;
+    for (uint32_t id = active_set->first % parts; id < node->replicas.shard_count; id += parts) {
+        if (shard_set_has(&active_set->active, id))
+            continue;
+        active_set_check_idle(active_set, id);
+        exec_check_idle(node->exec, id);
+        ASSERT(node->peers == NULL ||
+               node->published[id].lead_term == shard_lead_term(node_shard(node, id)));
+    }
+}
+
 /* Removes the shards without work from the active set. The simulators, which have no threads, then
  * check that no wake-up was forgotten. */
 static void deactivate_shards(struct node *node)
@@ -235,14 +251,8 @@ static void deactivate_shards(struct node *node)
         return;
     exec_deactivate_shards(node->exec);
     active_set_end_turn(node->replicas.active_set);
-    for (uint32_t id = 0; !node->options.has_threads && id < node->replicas.shard_count; id++) {
-        if (shard_set_has(&node->replicas.active_set->active, id))
-            continue;
-        active_set_check_idle(node->replicas.active_set, id);
-        exec_check_idle(node->exec, id);
-        ASSERT(node->peers == NULL ||
-               node->published[id].lead_term == shard_lead_term(node_shard(node, id)));
-    }
+    if (!node->options.has_threads)
+        check_idle_shards(node);
 }
 
 /* ---- disk space ---- */
