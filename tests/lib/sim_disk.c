@@ -456,6 +456,8 @@ static void write_parts(struct inode *inode, uint64_t offset, const struct iovec
 
 static bool has_room(const struct sim_disk *sim, const struct inode *inode, uint64_t size)
 {
+    if (sim->capacity == UINT64_MAX) /* sim_disk_used visits all files. */
+        return true;
     uint64_t more = size > inode->data.size ? size - inode->data.size : 0;
     uint64_t used = sim_disk_used(&sim->disk);
     return used <= sim->capacity && more <= sim->capacity - used;
