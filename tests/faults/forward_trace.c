@@ -57,9 +57,10 @@ static struct {
     struct {
         const struct transport *transport;
         const struct forward_server *forward_server;
-        uint64_t terms[CLUSTER_SHARDS_MAX];     /* the terms in which it leads */
-        uint64_t incarnations[WIRES_NODES_MAX]; /* the processes of the origins that have entered */
-    } nodes[WIRES_NODES_MAX];
+        uint64_t terms[CLUSTER_SHARDS_MAX]; /* the terms in which it leads */
+        uint64_t
+            incarnations[CLUSTER_NODES_MAX]; /* the processes of the origins that have entered */
+    } nodes[CLUSTER_NODES_MAX];
     struct {
         const struct forward_server_client *client;
         uint64_t number;
@@ -76,7 +77,7 @@ static struct {
 REPLACED(struct origin *, origin_new, const struct origin_options *options)
 {
     /* A node that has ended may have had the same address. */
-    for (int i = 0; i < WIRES_NODES_MAX; i++) {
+    for (int i = 0; i < CLUSTER_NODES_MAX; i++) {
         if (trace.nodes[i].transport == options->transport)
             trace.nodes[i].transport = NULL;
     }
@@ -87,7 +88,7 @@ REPLACED(struct origin *, origin_new, const struct origin_options *options)
 
 static int node_of_transport(const struct transport *transport)
 {
-    for (int i = 0; i < WIRES_NODES_MAX; i++) {
+    for (int i = 0; i < CLUSTER_NODES_MAX; i++) {
         if (trace.nodes[i].transport == transport)
             return i;
     }
@@ -96,7 +97,7 @@ static int node_of_transport(const struct transport *transport)
 
 static int node_of_forward_server(const struct forward_server *forward_server)
 {
-    for (int i = 0; i < WIRES_NODES_MAX; i++) {
+    for (int i = 0; i < CLUSTER_NODES_MAX; i++) {
         if (trace.nodes[i].forward_server == forward_server)
             return i;
     }
@@ -108,7 +109,7 @@ REPLACED(struct forward_server *, forward_server_new, struct transport *transpor
 {
     struct forward_server *forward_server = __real_forward_server_new(transport, shard_count);
     int at = node_of_transport(transport);
-    for (int i = 0; i < WIRES_NODES_MAX; i++) {
+    for (int i = 0; i < CLUSTER_NODES_MAX; i++) {
         if (trace.nodes[i].forward_server == forward_server)
             trace.nodes[i].forward_server = NULL;
     }

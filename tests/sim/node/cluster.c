@@ -213,8 +213,7 @@ static void begin_wires(struct cluster *cluster)
     struct wires_options options = draw_wires(&cluster->prng);
     if (cluster->storm.is_drawn)
         storm_limit_wires(&options);
-    cluster->wires =
-        (struct wires){.options = options, .prng = &cluster->prng, .count = cluster->node_count};
+    wires_init(&cluster->wires, cluster->node_count, options, &cluster->prng);
 }
 
 static void begin_callers(struct cluster *cluster)
@@ -326,7 +325,8 @@ static void draw_size(struct cluster *cluster, enum mode mode)
     if (NODE_MUTANT(tasks_delay_earlier_writes))
         cluster->founders = 1;
     if (cluster->moves.are_drawn)
-        cluster->founders = (int)prng_between(&cluster->prng, MOVES_REPLICAS + 1, WIRES_NODES_MAX);
+        cluster->founders =
+            (int)prng_between(&cluster->prng, MOVES_REPLICAS + 1, CLUSTER_NODES_MAX);
     cluster->node_count = cluster->founders;
 }
 

@@ -97,7 +97,7 @@ struct cluster {
     uint32_t shards; /* after all splits */
     struct splits splits;
     struct moves moves;
-    struct cluster_node nodes[WIRES_NODES_MAX];
+    struct cluster_node nodes[CLUSTER_NODES_MAX];
     struct wires wires;
     struct caller callers[CLUSTER_CALLERS_MAX];
     int caller_count;

@@ -234,7 +234,7 @@ static void disturb(struct cluster *cluster, int at)
         return;
     }
     int victim = draw_node(cluster);
-    int channel = (int)prng_below(prng, COUNT_OF(cluster->wires.stalled_until_us[0][0]));
+    int channel = (int)prng_below(prng, PEERS_CHANNELS);
     wires_stall_input(&cluster->wires, victim, channel, prng_below(prng, STALL_US_MAX));
 }
 

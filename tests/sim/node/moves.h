@@ -14,7 +14,7 @@
 #include "base/codec/entry.h"
 #include "raft/core/raft.h"
 #include "talk.h"
-#include "wires.h"
+#include "world.h"
 
 enum { MOVES_SHARDS = 3, MOVES_REPLICAS = 3 };
 
@@ -42,7 +42,7 @@ struct moves {
     uint32_t fault_chance; /* of a fault in each step in which a node takes part in a move */
     /* For each shard, a bit for each node that has had rows or a new membership since the split. */
     uint32_t initialized[MOVES_SHARDS];
-    struct moves_replica replicas[WIRES_NODES_MAX][MOVES_SHARDS];
+    struct moves_replica replicas[CLUSTER_NODES_MAX][MOVES_SHARDS];
     uint64_t promotions, deletions;
 };
 

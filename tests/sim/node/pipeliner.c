@@ -51,9 +51,9 @@ struct pipeline_round {
     bool forwards;  /* false: the client gets redirects, as with cluster-enabled yes */
     bool is_single; /* at some time, the node had no other members */
     bool has_refusals;
-    bool is_cut;                        /* the client has disconnected before the last reply */
-    bool is_closed;                     /* the server has closed the connection */
-    uint32_t received[WIRES_NODES_MAX]; /* for each subscriber, the end of the received effects */
+    bool is_cut;                          /* the client has disconnected before the last reply */
+    bool is_closed;                       /* the server has closed the connection */
+    uint32_t received[CLUSTER_NODES_MAX]; /* for each subscriber, the end of the received effects */
 };
 
 /* An expected reply. It is the result of the effects from `first` to `end`, which may be none. */
@@ -328,7 +328,8 @@ static void begin_round(struct cluster *cluster, int at)
         block_shard(pipeliner, tag);
     /* This bug needs a link that is slower than a commit at another node. */
     if (NODE_MUTANT(forwarded_requests_overtake_messages) && prng_chance(prng, MILLION / 4))
-        cluster->wires.cut_until_us[at][(at + 1) % cluster->node_count] = cluster->now_us + 100000;
+        wires_route(&cluster->wires, at, (at + 1) % cluster->node_count)->cut_until_us =
+            cluster->now_us + 100000;
 }
 
 /* ---- replies ---- */

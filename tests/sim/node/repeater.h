@@ -8,7 +8,7 @@
 #pragma once
 
 #include "talk.h"
-#include "wires.h"
+#include "world.h"
 
 enum { REPEATER_TOKENS_MAX = 256 };
 
@@ -28,7 +28,7 @@ struct repeater {
     int token;                             /* of the request that waits; -1: it has none */
     uint64_t replies[REPEATER_TOKENS_MAX]; /* hash of the first reply; 0: none yet */
     int token_count;
-    struct repeater_view views[WIRES_NODES_MAX];
+    struct repeater_view views[CLUSTER_NODES_MAX];
 };
 
 /* Draws the policy and the limits of all nodes. */

@@ -3,22 +3,36 @@
 #include "base/util/mem.h"
 #include "raft/peers/peers.h"
 
+_Static_assert((int)WIRES_CHANNELS == (int)PEERS_CHANNELS, "each channel has a link");
+
 enum { MILLION = 1000000, NOTICE_US_MAX = 400000, EXILE_US_MIN = 5500000, EXILE_US_MORE = 4000000 };
+
+void wires_init(struct wires *wires, int count, struct wires_options options, struct prng *prng)
+{
+    ASSERT(count > 0 && count <= MEMBERS_MAX);
+    *wires = (struct wires){.options = options, .prng = prng, .count = count};
+    wires->routes = mem_zero((size_t)count * (size_t)count * sizeof(*wires->routes));
+}
 
 void wires_fini(struct wires *wires)
 {
     for (int i = 0; i < wires->count * wires->count * PEERS_CHANNELS * 2; i++) {
-        int end = i % 2, channel = i / 2 % PEERS_CHANNELS, pair = i / 2 / PEERS_CHANNELS;
-        struct wires_pipe *pipe =
-            &wires->wires[pair / wires->count][pair % wires->count][channel].ends[end].out;
+        int end = i % 2, channel = i / 2 % PEERS_CHANNELS, route = i / 2 / PEERS_CHANNELS;
+        struct wires_pipe *pipe = &wires->routes[route].links[channel].ends[end].out;
         buf_free(&pipe->bytes);
         mem_free(pipe->segments);
     }
+    mem_free(wires->routes);
+}
+
+struct wires_route *wires_route(const struct wires *wires, int from, int to)
+{
+    return &wires->routes[from * wires->count + to];
 }
 
 static struct wires_link *wire_of(struct wires *wires, int a, int b, int channel)
 {
-    return a < b ? &wires->wires[a][b][channel] : &wires->wires[b][a][channel];
+    return &(a < b ? wires_route(wires, a, b) : wires_route(wires, b, a))->links[channel];
 }
 
 static struct wires_end *end_of(struct wires *wires, int node, int other, int channel)
@@ -74,8 +88,8 @@ void wires_set(struct wires *wires, int node, struct peers *peers)
 static void cut(struct wires *wires, int from, int to, uint64_t us)
 {
     uint64_t until = wires->now_us + us;
-    if (from != to && until > wires->cut_until_us[from][to])
-        wires->cut_until_us[from][to] = until;
+    if (from != to && until > wires_route(wires, from, to)->cut_until_us)
+        wires_route(wires, from, to)->cut_until_us = until;
     wires->cuts++;
 }
 
@@ -97,13 +111,13 @@ void wires_isolate(struct wires *wires, int node, int friend_node, uint64_t us)
 void wires_stall(struct wires *wires, int node, int channel, uint64_t us)
 {
     for (int to = 0; to < wires->count; to++)
-        wires->stalled_until_us[node][to][channel] = wires->now_us + us;
+        wires_route(wires, node, to)->stalled_until_us[channel] = wires->now_us + us;
 }
 
 void wires_stall_input(struct wires *wires, int node, int channel, uint64_t us)
 {
     for (int from = 0; from < wires->count; from++)
-        wires->stalled_until_us[from][node][channel] = wires->now_us + us;
+        wires_route(wires, from, node)->stalled_until_us[channel] = wires->now_us + us;
 }
 
 void wires_reset(struct wires *wires, int node, int channel)
@@ -142,15 +156,17 @@ static void draw_faults(struct wires *wires)
 void wires_calm(struct wires *wires)
 {
     wires->is_quiet = true;
-    memset(wires->cut_until_us, 0, sizeof(wires->cut_until_us));
-    memset(wires->stalled_until_us, 0, sizeof(wires->stalled_until_us));
+    for (int i = 0; i < wires->count * wires->count; i++) {
+        wires->routes[i].cut_until_us = 0;
+        memset(wires->routes[i].stalled_until_us, 0, sizeof(wires->routes[i].stalled_until_us));
+    }
 }
 
 /* ---- making ---- */
 
 static bool is_cut(const struct wires *wires, int from, int to)
 {
-    return wires->now_us < wires->cut_until_us[from][to];
+    return wires->now_us < wires_route(wires, from, to)->cut_until_us;
 }
 
 static bool may_dial(const struct wires *wires, int a, int b)
@@ -184,6 +200,7 @@ static void change_end(struct wires *wires, struct wires_link *wire, int node, i
         return;
     end->change_at_us = 0;
     end->is_up = wire->is_made;
+    wires->has_events[node] = true;
     if (wires->peers[node] == NULL)
         return;
     struct peers_status status;
@@ -212,19 +229,20 @@ static void arrive(struct wires *wires, int from, int to, int channel)
     struct wires_pipe *pipe = &end_of(wires, from, to, channel)->out;
     size_t count = 0;
     if (!end_of(wires, to, from, channel)->is_up || is_cut(wires, from, to) ||
-        wires->now_us < wires->stalled_until_us[from][to][channel])
+        wires->now_us < wires_route(wires, from, to)->stalled_until_us[channel])
         return;
     while (count < pipe->count && pipe->segments[count].at_us <= wires->now_us)
         pipe->arrived += pipe->segments[count++].size;
     if (count == 0)
         return;
+    wires->has_events[to] = true;
     pipe->count -= count;
     memmove(pipe->segments, pipe->segments + count, pipe->count * sizeof(*pipe->segments));
 }
 
 static void step_wire(struct wires *wires, int a, int b, int channel)
 {
-    struct wires_link *wire = &wires->wires[a][b][channel];
+    struct wires_link *wire = wire_of(wires, a, b, channel);
     if (wire->is_made && (was_given_up(wires, &wire->ends[0], a, b, channel) ||
                           was_given_up(wires, &wire->ends[1], b, a, channel)))
         break_wire(wires, wire);
@@ -262,8 +280,14 @@ static void deliver(struct wires *wires, int from, int to, int channel)
     pipe->arrived = 0;
 }
 
+bool wires_have_events(const struct wires *wires, int node)
+{
+    return wires->has_events[node];
+}
+
 void wires_deliver(struct wires *wires, int node)
 {
+    wires->has_events[node] = false;
     for (int from = 0; from < wires->count; from++) {
         for (int channel = 0; from != node && channel < PEERS_CHANNELS; channel++) {
             if (wire_of(wires, from, node, channel)->is_made)

@@ -8,11 +8,12 @@
  * serial number. */
 #pragma once
 
+#include "base/codec/members.h"
 #include "base/util/buf.h"
 #include "base/util/prng.h"
 #include "node/node.h"
 
-enum { WIRES_NODES_MAX = 6 };
+enum { WIRES_CHANNELS = 4 };
 
 struct peers;
 
@@ -50,23 +51,33 @@ struct wires_link {
     struct wires_end ends[2]; /* first the end of the node with the smaller number */
 };
 
+/* The way from one node to another. */
+struct wires_route {
+    uint64_t cut_until_us;
+    uint64_t stalled_until_us[WIRES_CHANNELS];
+    struct wires_link links[WIRES_CHANNELS]; /* only in the route from the smaller number */
+};
+
 struct wires {
     struct wires_options options;
     struct prng *prng;
     int count;
-    struct peers *peers[WIRES_NODES_MAX]; /* NULL: the node is not running */
-    bool is_paused[WIRES_NODES_MAX];
+    struct peers *peers[MEMBERS_MAX]; /* NULL: the node is not running */
+    bool is_paused[MEMBERS_MAX];
+    bool has_events[MEMBERS_MAX];
     uint64_t now_us;
     uint64_t serial;
-    bool is_quiet;                                                  /* there are no new faults */
-    uint64_t cut_until_us[WIRES_NODES_MAX][WIRES_NODES_MAX];        /* from, to */
-    uint64_t stalled_until_us[WIRES_NODES_MAX][WIRES_NODES_MAX][4]; /* from, to, channel */
-    struct wires_link wires[WIRES_NODES_MAX][WIRES_NODES_MAX][4];   /* [a][b], a < b */
-    int target; /* half of the faults affect this node, a leader; -1: none */
+    bool is_quiet;              /* there are no new faults */
+    struct wires_route *routes; /* count * count */
+    int target;                 /* half of the faults affect this node, a leader; -1: none */
     uint64_t breaks, cuts;
 };
 
+/* Borrows prng. All nodes are stopped at first. */
+void wires_init(struct wires *wires, int count, struct wires_options options, struct prng *prng);
 void wires_fini(struct wires *wires);
+
+struct wires_route *wires_route(const struct wires *wires, int from, int to);
 
 /* Call when a node has started, with its links down, or has stopped (NULL). Bytes that were not
  * sent are lost. */
@@ -84,6 +95,9 @@ void wires_stall_input(struct wires *wires, int node, int channel, uint64_t us);
 /* Breaks the connections of a node on one channel. */
 void wires_reset(struct wires *wires, int node, int channel);
 
+/* Returns whether bytes have arrived for the node, or one of its links has changed, since its last
+ * wires_deliver. */
+bool wires_have_events(const struct wires *wires, int node);
 /* Call before a turn: passes the arrived bytes to the node. */
 void wires_deliver(struct wires *wires, int node);
 /* Call after a turn: takes the bytes that the node sends. */

@@ -8,6 +8,8 @@
 
 #define WORLD_DIR "/data"
 
+enum { CLUSTER_NODES_MAX = 6 }; /* machines in a run with faults (cluster.h) */
+
 /* The options of a run, drawn once for each seed. Rates are per million turns, and many are 0
  * (swarm testing). */
 struct world_options {

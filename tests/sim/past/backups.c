@@ -365,7 +365,7 @@ static bool have_both_clusters_leaders(const struct cluster *cluster)
 
 static void write_to_both_clusters(struct cluster *cluster)
 {
-    struct talk talks[WIRES_NODES_MAX] = {0};
+    struct talk talks[CLUSTER_NODES_MAX] = {0};
     bool has_served[2] = {false, false}; /* the restored cluster, and the old one */
     struct bytes reply;
     step_for(cluster, MEETING_US);

@@ -34,7 +34,7 @@ struct cache_run {
     enum user_state users[USERS_MAX];
     unsigned user, checked_users; /* the number in the request of `admin` */
     bool deletes_user, is_ending;
-    uint64_t epochs[WIRES_NODES_MAX], newest_epoch;
+    uint64_t epochs[CLUSTER_NODES_MAX], newest_epoch;
     bool may_end_epoch;
     uint64_t replies, awaited_replies;
 };

@@ -38,7 +38,7 @@ enum {
 struct copies {
     struct scenario scenario;
     struct cluster *cluster;
-    bool has_copy[WIRES_NODES_MAX];
+    bool has_copy[CLUSTER_NODES_MAX];
     struct {
         int node; /* stopped, and will start from its copy; -1: none */
         uint64_t until_us;

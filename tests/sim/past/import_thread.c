@@ -24,7 +24,7 @@ static struct {
     void (*accept)(void *context, int fd);
     void *context;
     struct fiber_pool *fibers;
-    struct thread all[WIRES_NODES_MAX];
+    struct thread all[CLUSTER_NODES_MAX];
     struct thread *current; /* the thread that is running; NULL: none */
 } threads;
 
@@ -35,7 +35,7 @@ void import_threads_init(struct cluster *cluster, void (*accept)(void *context, 
     threads.accept = accept;
     threads.context = context;
     threads.fibers = fiber_pool_new(STACK_SIZE);
-    for (int at = 0; at < WIRES_NODES_MAX; at++) {
+    for (int at = 0; at < CLUSTER_NODES_MAX; at++) {
         threads.all[at] = (struct thread){.wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
         ASSERT(threads.all[at].wake_fd >= 0);
     }
@@ -43,7 +43,7 @@ void import_threads_init(struct cluster *cluster, void (*accept)(void *context, 
 
 void import_threads_fini(void)
 {
-    for (int at = 0; at < WIRES_NODES_MAX; at++)
+    for (int at = 0; at < CLUSTER_NODES_MAX; at++)
         (void)close(threads.all[at].wake_fd);
     fiber_pool_free(threads.fibers);
     threads.cluster = NULL;
@@ -93,7 +93,7 @@ REDIRECTED(bool, upstream_open,
 REDIRECTED(struct worker *, worker_new,
            (const char *name, int count, size_t queue_max, int wake_fd))
 {
-    for (int at = 0; threads.cluster != NULL && at < WIRES_NODES_MAX; at++) {
+    for (int at = 0; threads.cluster != NULL && at < CLUSTER_NODES_MAX; at++) {
         if (threads.all[at].wake_fd == wake_fd)
             return threads.all[at].worker = worker_new_manual(queue_max);
     }
@@ -103,7 +103,7 @@ REDIRECTED(struct worker *, worker_new,
 /* The thread has the order to abort, so it ends without waiting for the node or the master. */
 REDIRECTED(void, worker_free, (struct worker * worker))
 {
-    for (int at = 0; worker != NULL && at < WIRES_NODES_MAX; at++) {
+    for (int at = 0; worker != NULL && at < CLUSTER_NODES_MAX; at++) {
         struct thread *thread = &threads.all[at];
         if (thread->worker != worker)
             continue;
