@@ -7,6 +7,7 @@
  *   sim_node --SCENARIO --seeds ...             only runs of a scenario (past/scenarios.h)
  *   sim_node --splits --seeds ...               only runs in which shards split (node/splits.h)
  *   sim_node --moves --seeds ...                only runs in which replicas move (node/moves.h)
+ *   sim_node --large NODES SHARDS               measures a large cluster (node/large.h)
  *   sim_node --mutant NAME --seeds FROM:COUNT   with a planted bug: must fail
  *
  * The nodes run real turns (node_turn) with a simulated disk, store, clock, network and helper
@@ -30,6 +31,7 @@
 #include "base/util/prng.h"
 #include "node/alone.h"
 #include "node/cluster.h"
+#include "node/large.h"
 #include "past/scenarios.h"
 
 enum { ALONE_PER_MILLION = 300000, STORM_PER_MILLION = 300000, TRANSACTIONS_PER_MILLION = 250000 };
@@ -257,15 +259,29 @@ static bool parse(int argc, char **argv, struct arguments *arguments)
            parse_seeds(argv[at + 1], &arguments->first, &arguments->count) && arguments->count > 0;
 }
 
+static bool run_large(const char *nodes_text, const char *shards_text)
+{
+    uint64_t nodes, shards;
+    if (!number_parse_u64(bytes_of_string(nodes_text), &nodes) ||
+        !number_parse_u64(bytes_of_string(shards_text), &shards) || !large_is_valid(nodes, shards))
+        return false;
+    large_run((int)nodes, (uint32_t)shards);
+    printf("ok - sim_node: %s nodes with %s shards\n1..1\n", nodes_text, shards_text);
+    return true;
+}
+
 int main(int argc, char **argv)
 {
     struct arguments arguments = {0};
+    setvbuf(stdout, NULL, _IOLBF, 0);
+    if (argc == 4 && strcmp(argv[1], "--large") == 0 && run_large(argv[2], argv[3]))
+        return 0;
     if (!parse(argc, argv, &arguments)) {
         fprintf(stderr, "usage: sim_node [--transactions | --SCENARIO | --mutant NAME] "
-                        "--seeds FROM:COUNT | --seed N\n");
+                        "--seeds FROM:COUNT | --seed N\n"
+                        "       sim_node --large NODES SHARDS\n");
         return 2;
     }
-    setvbuf(stdout, NULL, _IOLBF, 0);
     signal(SIGABRT, on_abort);
     /* For instance if es->cache is used while the shard is lent. The sanitizer reports the
      * place. */

@@ -62,6 +62,11 @@ def test_whole_nodes_keep_their_laws_while_replicas_move():
     simulate("sim/sim_node", 300 if OPTIONS.soak else 15, "--moves")
 
 
+@pytest.mark.full
+def test_a_grown_cluster_replaces_the_replicas_of_a_lost_zone():
+    tap.check(built("sim/sim_node"), "--large", "12", "48", computes=True)
+
+
 @pytest.mark.parametrize("scenario", SCENARIOS)
 def test_whole_nodes_keep_their_laws_in_a_scenario(scenario):
     simulate("sim/sim_node", 150 if OPTIONS.soak else 3, f"--{scenario}")
