@@ -1,7 +1,6 @@
 #include "exec/state/remote_shard.h"
 
 #include "base/codec/fields.h"
-#include "data/keyspace/cache.h"
 
 #define COUNT_MAX (INT64_C(1) << 50) /* The sum of all shards does not overflow (L11). */
 

@@ -26,7 +26,6 @@
 #include "exec/state/settings.h"
 #include "exec/state/unfinished.h"
 #include "raft/group/active_set.h"
-#include "raft/group/remote.h"
 #include "router/slots/slot_map.h"
 
 enum { EXEC_SHARDS_MAX = SHARD_SET_MAX }; /* maximum of the directive `shards` */

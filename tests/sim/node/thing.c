@@ -3,7 +3,6 @@
 #include "base/util/number.h"
 #include "base/codec/slot.h"
 #include "op.h"
-#include "router/slots/slot_map.h"
 
 enum { MILLION = 1000000, VALUE_DIGITS = 3 };
 
