@@ -7,6 +7,7 @@
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
 #include "raft/group/active_set.h"
+#include "raft/group/remote.h"
 #include "router/forward/origin.h"
 
 void exec_append_summary(const struct exec *exec, uint32_t shard, struct buf *out)

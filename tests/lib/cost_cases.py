@@ -605,7 +605,7 @@ EXEMPT = {
         cluster|links cluster|meet cluster|myid cluster|myshardid cluster|nodes cluster|replicas
         cluster|replicate cluster|reset cluster|saveconfig cluster|set-config-epoch
         cluster|setslot cluster|shards cluster|slaves
-        cluster|slot-stats cluster|slots raft|add raft|info
+        cluster|slot-stats cluster|slots raft|add raft|grow raft|info
         raft|members raft|promote raft|remove raft|snapshot raft|split raft|transfer shutdown
         bgrewriteaof
         bgsave failover lastsave psync replconf replicaof save slaveof sync

@@ -165,11 +165,18 @@ static inline size_t half_turn(struct half *half)
     return box_run_jobs(half->box);
 }
 
-/* Runs jobs until none is due. */
-static inline void half_settle(struct half *half)
+/* Runs jobs until none is due. Returns the number of turns in which the sweep has rested. */
+static inline int half_settle(struct half *half)
 {
-    for (int turns = 0; half_turn(half) > 0; turns++)
-        assert_true(turns < 2000);
+    const struct store *store = half->fsm.store;
+    for (int turns = 0, rests = 0;; turns++) {
+        assert_true(turns - rests < 2000 && rests < 20000);
+        if (half_turn(half) > 0)
+            continue;
+        if (!store_sweeps_foreign_rows(store) || store_holds_split(store))
+            return rests;
+        rests++;
+    }
 }
 
 /* ---- entries ---- */

@@ -2,6 +2,7 @@
 
 #include "exec/catalog/upstream_entries.h"
 #include "exec/state/block.h"
+#include "raft/group/remote.h"
 
 #define NO_NAME BYTES_LITERAL("")
 

@@ -10,6 +10,7 @@
 #include "exec/replica/freshness_rounds.h"
 #include "exec/state/open_entry.h"
 #include "exec/state/state.h"
+#include "raft/group/remote.h"
 
 enum {
     ROWS_MAX = 1 << 16, /* of all shards; enough for each pair of 128 shards */

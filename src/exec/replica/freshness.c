@@ -4,6 +4,7 @@
 #include "base/util/stable_array.h"
 #include "exec/replica/freshness_rounds.h"
 #include "exec/state/state.h"
+#include "raft/group/remote.h"
 
 enum {
     /* A round without an answer begins again after a time between these two. */

@@ -10,6 +10,7 @@
 #include "exec/participant/participants.h"
 #include "exec/split/upper_keys.h"
 #include "exec/state/open_entry.h"
+#include "raft/group/remote.h"
 #include "raft/group/split.h"
 
 enum {

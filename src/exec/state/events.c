@@ -4,6 +4,7 @@
 #include "base/codec/txn_rows.h"
 #include "base/util/mutants.h"
 #include "exec/state/state.h"
+#include "raft/group/remote.h"
 
 /* A keyspace event or a message that waits until its log entry is applied. In a buffer, the key or
  * channel and then the text of the message follow the struct. */

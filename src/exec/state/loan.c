@@ -5,6 +5,7 @@
 #include "exec/state/open_entry.h"
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
+#include "raft/group/remote.h"
 
 struct held_job {
     struct job *job;

@@ -1,6 +1,7 @@
 #include "exec/state/remote_shard.h"
 
 #include "base/codec/fields.h"
+#include "data/value/keyspaces.h"
 
 #define COUNT_MAX (INT64_C(1) << 50) /* The sum of all shards does not overflow (L11). */
 

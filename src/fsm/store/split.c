@@ -49,17 +49,6 @@ void store_expect_split(struct store *store, bool is_expected)
     store->expects_split = is_expected;
 }
 
-bool store_split_needs_flush(const struct store *store)
-{
-    return store->expects_split && store_buffered_bytes(store) >= SPLIT_UNWRITTEN_SIZE / 4;
-}
-
-bool store_can_split_quickly(const struct store *store)
-{
-    return store->work.kind == WORK_NONE && store_buffered_bytes(store) <= SPLIT_UNWRITTEN_SIZE &&
-           store->memtable.size <= SPLIT_UNWRITTEN_SIZE;
-}
-
 bool store_sweeps_foreign_rows(const struct store *store)
 {
     return store->foreign.is_on && store->sweep_pending;

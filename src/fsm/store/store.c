@@ -430,6 +430,17 @@ size_t store_buffered_bytes(const struct store *store)
     return store->active->payload_size + (frozen == NULL ? 0 : frozen->payload_size);
 }
 
+bool store_split_needs_flush(const struct store *store)
+{
+    return store->expects_split && store_buffered_bytes(store) >= SPLIT_UNWRITTEN_SIZE / 4;
+}
+
+bool store_can_split_quickly(const struct store *store)
+{
+    return store->work.kind == WORK_NONE && store_buffered_bytes(store) <= SPLIT_UNWRITTEN_SIZE &&
+           store->memtable.size <= SPLIT_UNWRITTEN_SIZE;
+}
+
 /* LevelDB writes each small row twice: first to its log, and later to a table, while the log still
  * exists. A large value is written once to a blob file, and the rest of its share is left for
  * moving living values.

@@ -116,9 +116,8 @@ struct store_preparation {
     bool is_running;
 };
 
-enum {
-    SPLIT_UNWRITTEN_SIZE = 4 << 20
-}; /* in the row buffer, and in the memtable, before a split */
+/* The limit of the row buffer, and of the memtable, before a split. */
+enum { SPLIT_UNWRITTEN_SIZE = 4 << 20 };
 
 /* The rows in LevelDB's memory, which LevelDB would have to replay at its next opening. */
 struct memtable_estimate {

@@ -173,3 +173,11 @@ void archive_add_metrics(struct archive *archive, struct metrics *metrics)
         .section = SECTION_PERSISTENCE, .rows = rows, .collect = collect};
     metrics_add(metrics, &table, archive);
 }
+
+void archive_continue(struct archive *archive, struct archive_space space)
+{
+    enum { PARKED_MAX_US = 10 * 1000 * 1000 };
+    uint64_t now_us = archive->options.now->boot_us;
+    archive_free_parked_streams(archive, now_us > PARKED_MAX_US ? now_us - PARKED_MAX_US : 0);
+    archive_continue_writing(archive, space);
+}

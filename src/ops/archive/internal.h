@@ -102,6 +102,7 @@ void archive_free_orphaned_readers(struct archive *archive);
 void archive_free_parked_streams(struct archive *archive, uint64_t before_us);
 
 /* ---- writer.c ---- */
+void archive_continue_writing(struct archive *archive, struct archive_space space);
 void archive_turn_on(struct archive_shard *as);
 void archive_turn_off(struct archive_shard *as);
 /* Returns whether the log is compacted without regard to the archive, because its disk fails. */

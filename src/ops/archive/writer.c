@@ -30,7 +30,6 @@ enum {
     FILE_SHARE = 8,
     STALL_US = 5 * 1000 * 1000,
     STALL_BYTES_PER_US = 10, /* a large job may take longer than STALL_US, at 10 MB/s */
-    PARKED_MAX_US = 10 * 1000 * 1000,
     RETRY_US = 250 * 1000,
     MEASURE_US = 200 * 1000, /* after this time, a shortage includes the effect of a deletion */
 };
@@ -352,10 +351,9 @@ static bool may_have_job(const struct archive *archive)
     return archive->writer.write.obsolete.size > 0;
 }
 
-void archive_continue(struct archive *archive, struct archive_space space)
+void archive_continue_writing(struct archive *archive, struct archive_space space)
 {
     uint64_t now_us = archive->options.now->boot_us;
-    archive_free_parked_streams(archive, now_us - min_of(now_us, PARKED_MAX_US));
     if (!archive->writer.is_busy && now_us >= archive->writer.retry_us && may_have_job(archive))
         submit_due_job(archive, space);
     ACTIVE_SET_FOR_EACH(archive->options.replicas, id) {

@@ -15,6 +15,7 @@
 #include "ops/import/relay.h"
 #include "ops/import/replay.h"
 #include "ops/import/replicaof.h"
+#include "raft/group/remote.h"
 #include "raft/membership/membership.h"
 #include "server/request/requests.h"
 #include "server/resp/tls_settings.h"

@@ -148,6 +148,7 @@ static inline bool shard_has_proposed_split(const struct shard *shard)
 /* ---- remote.c ---- */
 
 void shard_free_announcement(struct shard *shard);
+bool shard_is_excluded(const struct shard *shard); /* see remote.h */
 
 /* True if the shard has no rows here, and the last announcement does not list this node. */
 static inline bool shard_is_elsewhere(const struct shard *shard)

@@ -146,8 +146,3 @@ uint64_t retention_choose_entries(struct snapshots *snapshots, uint32_t shard, u
 /* Makes the shard keep the log entries that lagging members need, and those after snapshots that
  * are being sent. */
 void retention_update_log(struct snapshots *snapshots, uint32_t shard);
-
-/* ---- removal.c ---- */
-
-/* The switch of a deletion. REQUIRES: its import is adoptable. */
-void removal_discard_rows(struct snapshots *snapshots, uint32_t id);

@@ -28,17 +28,3 @@ void snapshots_delete_replica(struct snapshots *snapshots, uint32_t id)
     shard_import_nothing(shard, &receiving->import, &receiving->meta);
     shard_set_frozen(shard, true);
 }
-
-void removal_discard_rows(struct snapshots *snapshots, uint32_t id)
-{
-    struct shard *shard = shard_at(snapshots, id);
-    struct receiving *receiving = &snapshots->receiving[id];
-    shard_adopt_nothing(shard, &receiving->import, &receiving->meta);
-    snapshots->options.installed(snapshots->options.context, id, receiving->meta.applied_index,
-                                 bytes_of(NULL, 0));
-    shard_set_frozen(shard, false);
-    receiving->state = RECEIVING_SETTLING;
-    log_write(snapshots->options.log, LOG_LEVEL_NOTICE,
-              "Shard %u: deleting the replica, because this node is not a member as of index %llu",
-              id, (unsigned long long)receiving->meta.applied_index);
-}

@@ -9,6 +9,7 @@
 #include "base/codec/rows.h"
 #include "base/util/mutants.h"
 #include "base/util/steps.h"
+#include "raft/group/remote.h"
 #include "raft/group/split.h"
 #include "raft/snapshot/internal.h"
 
@@ -263,6 +264,19 @@ static void process_received_rows(struct snapshots *snapshots, uint32_t id,
 
 /* ---- the switch ---- */
 
+static void discard_rows(struct snapshots *snapshots, uint32_t id, struct receiving *receiving)
+{
+    struct shard *shard = shard_at(snapshots, id);
+    shard_adopt_nothing(shard, &receiving->import, &receiving->meta);
+    snapshots->options.installed(snapshots->options.context, id, receiving->meta.applied_index,
+                                 bytes_of(NULL, 0));
+    shard_set_frozen(shard, false);
+    receiving->state = RECEIVING_SETTLING;
+    log_write(snapshots->options.log, LOG_LEVEL_NOTICE,
+              "Shard %u: deleting the replica, because this node is not a member as of index %llu",
+              id, (unsigned long long)receiving->meta.applied_index);
+}
+
 /* Switches the shard to the new rows. The store and the Raft core must both accept the snapshot. So
  * this function checks the store first, and then changes the Raft core in the same turn. */
 static void switch_to_new_rows(struct snapshots *snapshots, uint32_t id,
@@ -273,7 +287,7 @@ static void switch_to_new_rows(struct snapshots *snapshots, uint32_t id,
     if (!shard_import_is_adoptable(shard, &receiving->import))
         return;
     if (receiving->is_removal) {
-        removal_discard_rows(snapshots, id);
+        discard_rows(snapshots, id, receiving);
         return;
     }
     if (!shard_report_snapshot_installed(shard, &receiving->meta)) {

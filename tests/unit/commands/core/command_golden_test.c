@@ -61,6 +61,7 @@ static const struct difference {
     {"raft|remove", "row", "of Quoin alone"},
     {"raft|snapshot", "row", "of Quoin alone"},
     {"raft|split", "row", "of Quoin alone"},
+    {"raft|grow", "row", "of Quoin alone"},
     {"raft|transfer", "row", "of Quoin alone"},
     {"observe", "row", "of Quoin alone"},
     {"observe|audit", "row", "of Quoin alone"},

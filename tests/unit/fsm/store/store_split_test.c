@@ -431,6 +431,23 @@ static void a_sweep_never_deletes_the_keys_of_own_slots(void **state)
     box_close(&box);
 }
 
+static void the_sweep_of_a_split_rests_only_while_clients_write(void **state)
+{
+    (void)state;
+    for (int is_busy = 0; is_busy <= 1; is_busy++) {
+        struct split_box box;
+        box_open(&box, NULL, 1);
+        struct half *parent = &box.halves[0];
+        box.policy.pace = is_busy ? STORE_PACE_BUSY : STORE_PACE_IDLE;
+        half_write(parent, 100);
+        (void)half_split(parent, MIDDLE_SLOT);
+        half_end_split(parent);
+        assert_int_equal(half_settle(parent) > 0, is_busy);
+        assert_sweeps_all_garbage(parent);
+        box_close(&box);
+    }
+}
+
 static void a_slice_of_the_sweep_ends_among_own_expiry_rows(void **state)
 {
     (void)state;
@@ -471,6 +488,7 @@ int main(void)
         cmocka_unit_test(both_halves_sweep_exactly_their_garbage_despite_restarts_and_snapshots),
         cmocka_unit_test(a_sweep_keeps_the_slots_of_a_later_split),
         cmocka_unit_test(a_sweep_never_deletes_the_keys_of_own_slots),
+        cmocka_unit_test(the_sweep_of_a_split_rests_only_while_clients_write),
         cmocka_unit_test(a_slice_of_the_sweep_ends_among_own_expiry_rows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
