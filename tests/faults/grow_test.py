@@ -265,6 +265,83 @@ def test_a_recovery_joins_the_shards_of_several_directories_or_names_the_missing
             same(client("EXISTS", *keys), len(keys) - (b"counted" in kept))
 
 
+def restore_each_node(cluster, dest):
+    """Returns the reports of the tool."""
+    reports = []
+    for number, server in cluster.servers.items():
+        reports.append(admin_json("restore", dest, "--dir", server.data, "--node", number,
+                                  "--cluster", cluster.listed(cluster.formed),
+                                  *["--id", reports[0]["id"]] if reports else []))
+        server.directives["shards"] = cluster.directives["shards"] = reports[0]["shards"]
+    return reports
+
+
+def test_a_backup_is_restored_on_several_nodes_of_which_none_has_all_data():
+    with SqsCluster(4, paged_value_min="16kb") as old, SqsCluster(7, start=False) as new:
+        dest, client = os.path.join(old.directory, "backup"), old.client(1)
+        fill(client)
+        grow(old)
+        same(client("ACL", "SETUSER", "reader", "on", ">secret", "~*", "+get"), b"OK")
+        queue = old.sqs(1)("CreateQueue", QueueName="queue")["QueueUrl"]
+        for at in range(3):
+            old.sqs(1)("SendMessage", QueueUrl=queue, MessageBody=str(at))
+        admin("backup", "-u", url(old[1]), dest, code=0)
+        with Writing(lambda: [old.port(1)]) as writing:
+            writing.wait_for_more(200)
+        same(client("SADD", "paged", *range(10 ** 9, 10 ** 9 + 50000), "x"), 50001)
+        admin("backup", "-u", url(old[1]), dest, code=0)
+
+        reports = restore_each_node(new, dest)
+        same(len({report["cluster"] for report in reports}), 1)
+        for server in new.servers.values():
+            same(len(shards_on_disk(server)) in (12, 13), True)
+        new.start_all()
+        for number in (2, 5, 7):  # Each replica serves in turn, and takes the writes of others.
+            new.kill(number)
+            same_data(old.client(2), new.client(1))
+            same(new.client(3)("ONCE", "token", "INCR", "counted"), 1)
+            found = new.sqs(1)("ReceiveMessage", QueueUrl=queue)["Messages"]
+            same(len(found), 1)
+            new.start(number)
+        same(new.client(4)("AUTH", "reader", "secret"), b"OK")
+        wait_until_placed(new)
+        same({len(nodes) for nodes in holders(new)[1:]}, {3})
+        with working([new.client(1), new.client(6)]) as wait_for_progress:
+            remove(new, 4)
+            wait_for_progress()
+
+
+def test_the_restores_of_the_nodes_of_a_cluster_must_fit_each_other():
+    with Server() as server, Cluster(4, start=False) as cluster:
+        dest, listed = os.path.join(cluster.directory, "backup"), cluster.listed([1, 2, 3, 4])
+        fill(server.client())
+        admin("backup", "-u", url(server), dest, code=0)
+        first = admin_json("restore", dest, "--dir", cluster[1].data, "--cluster", listed,
+                           "--node", 1)["id"]
+        mistyped = first[:20] + ("0" if first[20] != "0" else "1") + first[21:]
+        server.client()("SET", "later", "v")
+        admin("backup", "-u", url(server), dest, code=0)
+        second = ("restore", dest, "--dir", cluster[2].data)
+        for words, text in [
+                (["--node", 2], "need each other"),
+                (["--node", 2, "--cluster", listed], "--id is missing"),
+                (["--node", 5, "--cluster", listed, "--id", first], "does not list"),
+                (["--node", 1, "--cluster", cluster.listed([1, 2])], "at least three"),
+                (["--node", 2, "--cluster", listed, "--id", first[1:]], "80 digits"),
+                (["--node", 2, "--cluster", listed, "--id", mistyped], "does not fit"),
+                (["--node", 2, "--cluster", cluster.listed([1, 2, 3]), "--id", first], "not fit"),
+                (["--node", 2, "--cluster", listed, "--id", first, "--shards", 5], "not fit")]:
+            assert text in admin(*second, *words, code=2).stderr
+        assert not os.path.exists(cluster[2].data)
+        for number in (2, 3, 4):
+            admin("restore", dest, "--dir", cluster[number].data, "--cluster", listed,
+                  "--node", number, "--id", first, code=0)
+        for node in cluster.servers.values():
+            node.directives["shards"] = 16
+        cluster.start_all()
+        check(cluster.client(4))  # The id has the time, so no node has the later key.
+
+
 def test_the_changes_of_a_shard_outlive_its_replicas_and_their_restarts():
     def write(prefix):
         same(set(cluster.client(1).pipeline(*[("SET", f"{prefix}{at}", 1) for at in range(300)])),

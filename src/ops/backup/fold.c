@@ -2,6 +2,7 @@
  * number of its shard. */
 #include "ops/backup/fold.h"
 
+#include "base/codec/row_key.h"
 #include "base/util/endian.h"
 #include "base/util/mem.h"
 
@@ -24,6 +25,7 @@ struct backup_fold {
     struct sorter *sorter;
     struct shard_source *shards;
     struct row_source **sources;
+    struct shard_set omitted;
     struct buf key; /* scratch */
 };
 
@@ -110,12 +112,25 @@ void backup_fold_free(struct backup_fold *fold)
     mem_free(fold);
 }
 
+void backup_fold_omit_keys(struct backup_fold *fold, const struct shard_set *shards)
+{
+    fold->omitted = *shards;
+}
+
+static bool is_omitted(const struct backup_fold *fold, uint32_t shard, struct bytes key)
+{
+    return shard_set_has(&fold->omitted, shard) && key.size > 0 &&
+           (key.data[0] == ROW_KIND_KEY || key.data[0] == ROW_KIND_ELEMENT ||
+            key.data[0] == ROW_KIND_EXPIRY);
+}
+
 bool backup_fold_add(struct backup_fold *fold, const struct backup_section *section)
 {
     struct bytes rest = section->rows;
     struct row row;
     while (rows_next(&rest, &row) == ROWS_OK)
-        if (!sorter_add(fold->sorter, row.op, with_prefix(&fold->key, section->shard, row.key),
+        if (!is_omitted(fold, section->shard, row.key) &&
+            !sorter_add(fold->sorter, row.op, with_prefix(&fold->key, section->shard, row.key),
                         row.value))
             return false;
     return true;

@@ -79,9 +79,10 @@ static bool read_slot_table(struct row_source *source, struct slot_table *out)
     return is_found;
 }
 
-/* Finds for each old shard the slots to which the requests of its tokens may belong. The shards of
- * the last split have the whole table. With other slot rules, a request may belong to any shard. */
-static void find_slots_of_tokens(const struct backup_restore *restore, struct slot_table *out)
+/* Finds for each old shard the slots to which its keys and the requests of its tokens may belong.
+ * The shards of the last split have the whole table. With other slot rules, any slot is possible.
+ */
+static void find_old_slots(const struct backup_restore *restore, struct slot_table *out)
 {
     uint32_t count = restore->shard_count;
     bool was_split = false;
@@ -96,6 +97,19 @@ static void find_slots_of_tokens(const struct backup_restore *restore, struct sl
         out->ranges[shard] = restore->changes_slots || was_split
                                  ? (struct slot_range){0, SLOT_COUNT - 1}
                                  : slot_map_initial_range(count, shard);
+}
+
+struct shard_set backup_restore_find_foreign_shards(const struct backup_restore *restore,
+                                                    struct bulk_layout layout)
+{
+    struct shard_set foreign = {0};
+    struct slot_table table;
+    find_old_slots(restore, &table);
+    for (uint32_t shard = 0; shard < restore->shard_count; shard++) {
+        if (!bulk_layout_has_slots(layout, table.ranges[shard]))
+            shard_set_add(&foreign, shard);
+    }
+    return foreign;
 }
 
 static bool add_key(const struct backup_restore *restore, struct slot_range token_slots,
@@ -132,13 +146,16 @@ static bool copy_keys(const struct backup_restore *restore, struct dataset *walk
 {
     uint64_t size = 0;
     struct slot_table token_slots;
-    find_slots_of_tokens(restore, &token_slots);
+    find_old_slots(restore, &token_slots);
     for (int database = 0; database < KEYSPACE_MAX;
          database = dataset_next_database(walk, database + 1)) {
         struct dataset_key key;
         enum row_step step;
         dataset_begin_database(walk, database);
         while ((step = dataset_next_key(walk, &key)) == ROW_STEP_ROW) {
+            /* A prepared transaction may add a key to a source whose other keys are omitted. */
+            if (shard_set_has(&restore->omitted, key.shard))
+                continue;
             if (!copy_key(restore, walk, token_slots.ranges[key.shard], database, &key, &size))
                 return false;
             if (restore->report_progress != NULL)

@@ -8,11 +8,25 @@
 #include "base/util/mem.h"
 #include "base/util/prng.h"
 #include "base/util/steps.h"
+#include "data/keyspace/catalog.h"
 #include "ops/bulkload/state.h"
 #include "raft/wal/create.h"
 
 /* The log has only the state of the shards, and each start begins a new segment. */
 enum { SEGMENT_SIZE = 64 << 10 };
+
+/* Each build draws the store ids of all members, in the same order. */
+static void draw_members(const struct members *cluster, struct prng *prng,
+                         struct identity *identity)
+{
+    identity->members = *cluster;
+    for (uint32_t i = 0; i < cluster->count; i++) {
+        struct member *member = &identity->members.at[i];
+        member->store_id = prng_next(prng) | 1;
+        if (member->node == identity->node_id)
+            identity->store_id = member->store_id;
+    }
+}
 
 static struct identity draw_identity(const struct bulk_loader_options *options)
 {
@@ -35,6 +49,8 @@ static struct identity draw_identity(const struct bulk_loader_options *options)
     identity.store_id = self->store_id =
         self->store_id != 0 ? self->store_id : prng_next(&prng) | 1;
     self->is_voter = true;
+    if (options->cluster != NULL)
+        draw_members(options->cluster, &prng, &identity);
     return identity;
 }
 
@@ -44,10 +60,18 @@ struct bulk_loader *bulk_loader_new(const struct bulk_loader_options *options)
     struct bulk_loader *loader = mem_zero(sizeof(*loader));
     loader->options = *options;
     loader->identity = draw_identity(options);
+    loader->layout =
+        (struct bulk_layout){&loader->identity.members, options->shards, loader->identity.node_id};
+    loader->object_counts = mem_zero(options->shards * sizeof(*loader->object_counts));
     slot_map_init(&loader->slot_map, options->shards, &loader->options.slot_rules);
-    if (bulk_loader_mark_incomplete(loader))
-        loader->sorter = sorter_new(&(struct sorter_options){
-            .disk = options->disk, .dir = options->dir, .memory_max = options->memory_max});
+    if (!bulk_loader_mark_incomplete(loader))
+        return loader;
+    loader->sorter = sorter_new(&(struct sorter_options){
+        .disk = options->disk, .dir = options->dir, .memory_max = options->memory_max});
+    uint8_t replicas = BULK_LAYOUT_REPLICAS;
+    if (options->cluster != NULL) /* as by RAFT GROW */
+        (void)bulk_loader_add_catalog_entry(loader, CATALOG_PLACEMENT, BYTES_LITERAL(""),
+                                            bytes_of(&replicas, 1));
     return loader;
 }
 
@@ -70,6 +94,7 @@ void bulk_loader_free(struct bulk_loader *loader)
     buf_free(&loader->head);
     buf_free(&loader->rows);
     buf_free(&loader->error);
+    mem_free(loader->object_counts);
     mem_free(loader);
 }
 
@@ -85,8 +110,9 @@ uint64_t bulk_loader_key_count(const struct bulk_loader *loader)
 
 /* ---- the end ---- */
 
-/* Creates the log of a member that has just received a snapshot of each shard. */
-static bool write_log(struct bulk_loader *loader, struct bytes members)
+/* Creates the log of a member that has just received a snapshot of each shard. For a shard
+ * of other nodes, this is also the log after the deletion of a replica. */
+static bool write_log(struct bulk_loader *loader)
 {
     struct buf dir = {0}, error = {0};
     uint64_t secret;
@@ -97,12 +123,19 @@ static bool write_log(struct bulk_loader *loader, struct bytes members)
                                         .sync = WAL_SYNC_ALWAYS,
                                         .store_id = loader->identity.store_id,
                                         .new_secret = secret};
-    struct wal_position *starts = mem_alloc(options.group_count * sizeof(*starts));
-    for (uint32_t id = 0; id < options.group_count; id++)
-        starts[id] = (struct wal_position){BULK_LOADER_INDEX, BULK_LOADER_TERM};
-    bool is_ok = wal_create(loader->options.disk, &options, starts, members, &error);
+    struct wal_start *starts = mem_alloc(options.group_count * sizeof(*starts));
+    struct buf *members = mem_zero(options.group_count * sizeof(*members));
+    for (uint32_t id = 0; id < options.group_count; id++) {
+        bulk_layout_append_members(loader->layout, id, &members[id]);
+        starts[id] =
+            (struct wal_start){{BULK_LOADER_INDEX, BULK_LOADER_TERM}, buf_bytes(&members[id])};
+    }
+    bool is_ok = wal_create(loader->options.disk, &options, starts, &error);
     if (!is_ok)
         (void)bulk_loader_fail(loader, "%.*s", (int)error.size, (const char *)error.data);
+    for (uint32_t id = 0; id < options.group_count; id++)
+        buf_free(&members[id]);
+    mem_free(members);
     mem_free(starts);
     buf_free(&dir);
     buf_free(&error);
@@ -125,13 +158,9 @@ bool bulk_loader_finish(struct bulk_loader *loader)
 {
     ASSERT(!loader->is_complete);
     ASSERT(loader->service_key.ksid == 0 || bulk_loader_error(loader) != NULL);
-    struct buf members = {0};
-    members_append(&members, &loader->identity.members);
     loader->is_complete = bulk_loader_error(loader) == NULL && bulk_loader_choose_tokens(loader) &&
-                          bulk_loader_write_shards(loader, buf_bytes(&members)) &&
-                          write_log(loader, buf_bytes(&members)) && write_identity(loader) &&
-                          bulk_loader_mark_complete(loader);
-    buf_free(&members);
+                          bulk_loader_write_shards(loader) && write_log(loader) &&
+                          write_identity(loader) && bulk_loader_mark_complete(loader);
     ASSERT(loader->is_complete == (bulk_loader_error(loader) == NULL));
     return loader->is_complete;
 }

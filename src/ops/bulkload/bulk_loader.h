@@ -1,6 +1,7 @@
 /* Makes a complete data directory from keys in any order, without a running server. The result is
  * a single node of a new cluster, whose shards begin with a snapshot at log index 1. A server can
- * start with it at any address, and other nodes can then be added.
+ * start with it at any address, and other nodes can then be added. With the option `cluster`, it is
+ * one of several nodes, and has only its own shards (layout.h).
  *
  *     bulk_loader_new --> bulk_loader_add_* --> bulk_loader_finish --> bulk_loader_free
  *
@@ -39,6 +40,10 @@ struct bulk_loader_options {
     /* The only member. node 0: the number is 1. store_id 0: a new one is drawn. The address may be
      * empty. */
     struct member self;
+    /* NULL, or the members of a cluster that places its shards, with addresses. Of `self`, only the
+     * number is used. The builds of all members need equal options except for dir and self, and the
+     * same calls for the shards that they share. Borrowed. */
+    const struct members *cluster;
     uint64_t stamp_us;   /* the log time at which the new cluster begins (L10); may be 0 */
     size_t memory_max;   /* for the sorter; 0: its default */
     struct kv_env *kv;   /* opens the databases of the shards; NULL: LevelDB with blob files */
@@ -107,7 +112,7 @@ MUST_USE bool bulk_loader_finish(struct bulk_loader *loader);
 
 /* The content of the new quoin.id. Valid until bulk_loader_free. */
 const struct identity *bulk_loader_identity(const struct bulk_loader *loader);
-/* Without the internal keyspaces. */
+/* Without the internal keyspaces, and without the shards of other nodes. */
 uint64_t bulk_loader_key_count(const struct bulk_loader *loader);
 
 /* If `dir` has the file BUILDING, deletes quoin.id, the log, the shards and then this file, and

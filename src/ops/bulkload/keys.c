@@ -18,8 +18,10 @@ static bool begin_in_shard(struct bulk_loader *loader, struct bytes key, uint32_
     loader->tokens.takes_elements = false;
     buf_clear(&loader->current_name);
     buf_append(&loader->current_name, key);
-    loader->current = (struct bulk_loader_key){
-        .shard = shard, .slot = slot, .object_id = has_elements ? ++loader->object_count : 0};
+    loader->current =
+        (struct bulk_loader_key){.shard = shard,
+                                 .slot = slot,
+                                 .object_id = has_elements ? ++loader->object_counts[shard] : 0};
     return key.size <= ROW_KEY_NAME_MAX ||
            bulk_loader_fail(loader, "a key has %zu bytes, which is too long", key.size);
 }
@@ -50,7 +52,7 @@ bool bulk_loader_put_head(struct bulk_loader *loader, int database, struct bytes
                           struct bytes head, int64_t due_ms)
 {
     ASSERT(database >= 0 && database < DATABASE_MAX);
-    loader->key_count++;
+    loader->key_count += bulk_layout_has_shard(loader->layout, loader->current.shard);
     return put_key_rows(loader, keyspace_initial_id(database), key, head, due_ms);
 }
 

@@ -18,8 +18,9 @@ struct page_index *page_index_new(struct bulk_loader *loader, uint8_t type)
 {
     struct page_index *index = mem_zero(sizeof(*index));
     index->loader = loader;
-    index->builder = paged_builder_new(type_of(type)->paged, loader->current.object_id,
-                                       ++loader->object_count, PAGE_LIMITS_DEFAULT);
+    index->builder =
+        paged_builder_new(type_of(type)->paged, loader->current.object_id,
+                          ++loader->object_counts[loader->current.shard], PAGE_LIMITS_DEFAULT);
     index->derived = bulk_loader_new_small_sorter(loader);
     return index;
 }

@@ -28,13 +28,13 @@ struct writing {
     struct bulk_loader *loader;
     struct kv_env *kv;
     struct worker *worker;
-    struct bytes members;
     struct sorter_cursor *cursor;
     struct row next; /* the next row of the sorter, if has_next is set */
     bool has_next;
     uint64_t done_size;
 
     /* The current shard. */
+    struct buf members;
     struct store *store;
     struct store_import import;
     struct buf filled, written; /* chunks; the job of the import reads the second one */
@@ -86,7 +86,7 @@ static bool publish_rows(struct writing *writing)
     const struct store_meta meta = {.applied_index = BULK_LOADER_INDEX,
                                     .applied_term = BULK_LOADER_TERM,
                                     .stamp_us = writing->loader->options.stamp_us,
-                                    .members = writing->members};
+                                    .members = buf_bytes(&writing->members)};
     if (!write_chunk(writing) || !wait_for_job(writing))
         return false;
     bool is_newer = store_import_finish(writing->store, &writing->import, &meta);
@@ -189,7 +189,7 @@ static bool open_store(struct writing *writing, uint32_t shard)
                                           .shard = shard,
                                           .open_files_max = OPEN_FILES_MAX,
                                           .create = true,
-                                          .members = writing->members};
+                                          .members = buf_bytes(&writing->members)};
     if (store_open(&writing->store, &options, &error) != STORE_OK)
         (void)bulk_loader_fail(loader, "%.*s", (int)error.size, (const char *)error.data);
     buf_free(&dir);
@@ -199,6 +199,10 @@ static bool open_store(struct writing *writing, uint32_t shard)
 
 static bool write_shard(struct writing *writing, uint32_t shard)
 {
+    if (!bulk_layout_has_shard(writing->loader->layout, shard))
+        return true;
+    buf_clear(&writing->members);
+    bulk_layout_append_members(writing->loader->layout, shard, &writing->members);
     if (!open_store(writing, shard))
         return false;
     store_import_begin(writing->store, &writing->import);
@@ -211,7 +215,7 @@ static bool write_shard(struct writing *writing, uint32_t shard)
     return is_ok;
 }
 
-bool bulk_loader_write_shards(struct bulk_loader *loader, struct bytes members)
+bool bulk_loader_write_shards(struct bulk_loader *loader)
 {
     const struct bulk_loader_options *options = &loader->options;
     if (!sorter_finish(loader->sorter, SORTER_SEQUENTIAL))
@@ -229,7 +233,6 @@ bool bulk_loader_write_shards(struct bulk_loader *loader, struct bytes members)
         .kv = values != NULL ? values : options->kv,
         .worker =
             options->avoids_threads ? worker_new_manual(1) : worker_new("quoin-build", 1, 1, -1),
-        .members = members,
         .cursor = sorter_cursor_new(loader->sorter),
     };
     writing.has_next = sorter_next(writing.cursor, &writing.next);
@@ -239,6 +242,7 @@ bool bulk_loader_write_shards(struct bulk_loader *loader, struct bytes members)
     ASSERT(!is_ok || !writing.has_next);
     sorter_cursor_free(writing.cursor);
     worker_free(writing.worker);
+    buf_free(&writing.members);
     buf_free(&writing.filled);
     buf_free(&writing.written);
     kv_values_free(values);

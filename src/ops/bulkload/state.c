@@ -46,6 +46,8 @@ struct buf *bulk_loader_begin_row(struct bulk_loader *loader, uint32_t shard)
 
 bool bulk_loader_put_row(struct bulk_loader *loader, enum row_op op, struct bytes value)
 {
+    if (!bulk_layout_has_shard(loader->layout, get_be16(loader->row_key.data)))
+        return loader->error.size == 0;
     loader->rows_size += loader->row_key.size + value.size;
     return loader->error.size == 0 &&
            sorter_add(loader->sorter, op, buf_bytes(&loader->row_key), value);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "ops/bulkload/bulk_loader.h"
+#include "ops/bulkload/layout.h"
 #include "ops/bulkload/sorter.h"
 #include "router/slots/slot_map.h"
 
@@ -45,6 +46,7 @@ struct bulk_loader_service_key {
 struct bulk_loader {
     struct bulk_loader_options options;
     struct identity identity;
+    struct bulk_layout layout;
     struct slot_map slot_map;
     struct sorter *sorter;
     bool has_begun, is_complete; /* BUILDING was written; it was deleted again */
@@ -52,8 +54,9 @@ struct bulk_loader {
     struct buf current_name;
     struct bulk_loader_tokens tokens;
     struct bulk_loader_service_key service_key;
-    /* Object ids count from 1. Leaders put their term into the upper bits, which is never 0. */
-    uint64_t object_count;
+    /* In each shard, object ids count from 1, so they do not depend on the keys of other shards.
+     * Leaders put their term into the upper bits, which is never 0. */
+    uint64_t *object_counts;
     uint64_t key_count, rows_size;
     struct buf row_key, head, rows; /* only to avoid allocations */
     struct buf error;               /* a string */
@@ -65,7 +68,7 @@ bool bulk_loader_fail(struct bulk_loader *loader, const char *format, ...)
 bool bulk_loader_fail_damaged(struct bulk_loader *loader, struct bytes key);
 
 /* Clears loader->row_key except for the number of the shard, and returns it. The caller appends a
- * row key, and then calls bulk_loader_put_row. */
+ * row key, and then calls bulk_loader_put_row, which drops the rows of other nodes. */
 struct buf *bulk_loader_begin_row(struct bulk_loader *loader, uint32_t shard);
 bool bulk_loader_put_row(struct bulk_loader *loader, enum row_op op, struct bytes value);
 
@@ -90,7 +93,7 @@ bool bulk_loader_add_token_element(struct bulk_loader *loader, struct bytes elem
 bool bulk_loader_choose_tokens(struct bulk_loader *loader);
 
 /* Writes the sorted rows to the stores of the shards. Defined in shards.c. */
-bool bulk_loader_write_shards(struct bulk_loader *loader, struct bytes members);
+bool bulk_loader_write_shards(struct bulk_loader *loader);
 
 /* Create and delete BUILDING, durably. Defined in incomplete.c. */
 bool bulk_loader_mark_incomplete(struct bulk_loader *loader);

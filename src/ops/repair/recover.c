@@ -346,12 +346,11 @@ static bool write_log(struct run *run, const char *dir)
                                   .group_count = plan->table.shard_count,
                                   .segment_size = SEGMENT_SIZE,
                                   .store_id = plan->next.store_id};
-    struct wal_position *starts = mem_alloc(options.group_count * sizeof(*starts));
+    struct wal_start *starts = mem_alloc(options.group_count * sizeof(*starts));
     for (uint32_t id = 0; id < options.group_count; id++)
-        starts[id] = plan->shards[id].last;
+        starts[id] = (struct wal_start){plan->shards[id].last, buf_bytes(&run->members)};
     random_fill(&options.new_secret, sizeof(options.new_secret));
-    bool is_ok =
-        wal_create(run->options->disk, &options, starts, buf_bytes(&run->members), run->error);
+    bool is_ok = wal_create(run->options->disk, &options, starts, run->error);
     mem_free(starts);
     return is_ok;
 }

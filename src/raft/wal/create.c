@@ -18,16 +18,17 @@ static bool write_batch(struct wal *wal, const char *dir, struct buf *error)
 }
 
 bool wal_create(struct disk *disk, const struct wal_options *options,
-                const struct wal_position *starts, struct bytes members, struct buf *error)
+                const struct wal_start *starts, struct buf *error)
 {
     struct buf note = {0};
     struct wal *wal = NULL;
     struct wal_recovery *recovery = NULL;
     bool is_ok = wal_open(&wal, disk, options, &recovery, &note, error) == WAL_OK;
     for (uint32_t id = 0; is_ok && id < options->group_count; id++) {
-        struct wal_hard_state hard = {.term = starts[id].term};
+        struct wal_hard_state hard = {.term = starts[id].position.term};
         DURABLE_STEP_VOID(hard_state_put, wal_put_hard_state(wal, id, hard));
-        DURABLE_STEP_VOID(reset_put, wal_put_reset(wal, id, starts[id], members));
+        DURABLE_STEP_VOID(reset_put,
+                          wal_put_reset(wal, id, starts[id].position, starts[id].members));
     }
     is_ok = is_ok && write_batch(wal, options->dir, error);
     wal_recovery_free(recovery);

@@ -3,9 +3,13 @@
 
 #include "raft/wal/wal.h"
 
-/* Creates a durable log without entries, as after a snapshot of each group. starts has the position
- * of each snapshot, whose term also becomes the term of the group. Blocks. On failure, `error` has
- * one line. REQUIRES: options->dir has no log. */
+/* The snapshot with which a group begins. Its term also becomes the term of the group. */
+struct wal_start {
+    struct wal_position position;
+    struct bytes members; /* encoded */
+};
+
+/* Creates a durable log without entries, as after a snapshot of each group. Blocks. On failure,
+ * `error` has one line. REQUIRES: options->dir has no log. */
 MUST_USE bool wal_create(struct disk *disk, const struct wal_options *options,
-                         const struct wal_position *starts, struct bytes members,
-                         struct buf *error);
+                         const struct wal_start *starts, struct buf *error);

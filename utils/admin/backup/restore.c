@@ -26,12 +26,17 @@
 #include "ops/repair/recover.h"
 #include "ops/repair/restoring.h"
 #include "raft/membership/slot_setting.h"
+#include "raft/membership/cluster_list.h"
+#include "base/codec/fields.h"
+#include "base/codec/redis_version.h"
+#include "restore_id.h"
 #include "times.h"
 
 /* Each restore makes a cluster of its own. If the number could be chosen, the restores on three
  * machines would start with the same list, and would all accept writes. With a fixed number, the
  * start of the other nodes refuses the directory (node/directory.c). */
 enum { RESTORED_NODE = 1 };
+enum { SHARDS_PER_NODE = 4 }; /* with --cluster; the cluster would split until it has so many */
 
 struct restoration {
     struct tool *tool;
@@ -41,6 +46,11 @@ struct restoration {
     const struct backup_chain *chain; /* the newest one that covers the time */
     uint64_t time_us, shard_count;
     struct slot_rules slot_rules;
+    struct members cluster; /* of --cluster; count 0: the result is a single node */
+    uint64_t node;
+    struct restore_id id;
+    bool has_given_id;
+    struct shard_set omitted; /* the shards of the backup whose keys are not folded */
     struct lock *lock;
     bool has_old_data;
     struct backup_fold *fold;
@@ -50,13 +60,42 @@ struct restoration {
 
 /* ---- the options and the directory ---- */
 
+static enum tool_exit refuse(struct restoration *work, const char *text)
+{
+    buf_append_string(&work->error, text);
+    return TOOL_UNABLE;
+}
+
+static enum tool_exit choose_cluster(struct restoration *work)
+{
+    const char *list = tool_option(work->tool, "--cluster"), *id = tool_option(work->tool, "--id");
+    if ((list == NULL) != (work->node == 0) || (list == NULL && id != NULL))
+        return refuse(work, "--cluster and --node need each other, and --id needs both");
+    if (list == NULL) {
+        work->node = RESTORED_NODE;
+        return TOOL_OK;
+    }
+    if (!cluster_list_parse(list, &work->cluster, &work->error))
+        return TOOL_UNABLE;
+    if (work->cluster.count < BULK_LAYOUT_REPLICAS)
+        return refuse(work, "--cluster needs at least three nodes");
+    if (members_find(&work->cluster, work->node) == NULL)
+        return refuse(work, "--cluster does not list the number of --node");
+    work->has_given_id = id != NULL;
+    if (id == NULL && work->node != work->cluster.at[0].node)
+        return refuse(work, "--id is missing: begin with the lowest node, whose restore prints it");
+    if (id != NULL && !restore_id_parse(id, &work->id))
+        return refuse(work, "--id must have the 80 digits that the first restore has printed");
+    return TOOL_OK;
+}
+
 static enum tool_exit choose_time(struct restoration *work)
 {
     const struct backup_manifest *manifest = &work->manifest;
     const char *text = tool_option(work->tool, "--time");
     char time[TOOL_TIME_SIZE], first[TOOL_TIME_SIZE], last[TOOL_TIME_SIZE];
     uint64_t last_us = manifest->chains[manifest->chain_count - 1].until_us;
-    work->time_us = last_us;
+    work->time_us = work->has_given_id ? work->id.time_us : last_us;
     if (text != NULL && !parse_time(text, &work->time_us)) {
         buf_printf(&work->error,
                    "--time: '%s' is neither a time with a zone, like 2025-11-12T10:20:30.5Z or "
@@ -83,9 +122,47 @@ static enum tool_exit choose_slot_rules(struct restoration *work)
     struct slot_setting setting = {.rules = work->chain->slot_rules};
     if (groups != NULL && !slot_setting_parse(&groups, count, false, &setting, &work->error))
         return TOOL_UNABLE;
+    uint64_t least = work->cluster.count * (uint64_t)SHARDS_PER_NODE;
     if (work->shard_count == 0)
-        work->shard_count = work->chain->shard_count;
+        work->shard_count = work->chain->shard_count > least ? work->chain->shard_count : least;
     work->slot_rules = setting.rules;
+    return TOOL_OK;
+}
+
+static uint64_t compute_checksum(const struct restoration *work)
+{
+    struct buf inputs = {0};
+    buf_append_string(&inputs, QUOIN_VERSION);
+    members_append(&inputs, &work->cluster);
+    put_u64(&inputs, work->time_us);
+    put_u64(&inputs, work->shard_count);
+    put_u64(&inputs, work->manifest.cluster_version);
+    put_u64(&inputs, work->chain->cluster_id);
+    put_u64(&inputs, work->chain->shard_count);
+    buf_append(&inputs, bytes_of(&work->slot_rules, sizeof(work->slot_rules)));
+    uint64_t checksum = restore_id_checksum(&work->id, buf_bytes(&inputs));
+    buf_free(&inputs);
+    return checksum;
+}
+
+/* A wrong clock may have taken the time of the old log ahead, where it had to stay (L10). The log
+ * of the new cluster begins in the present at the latest. */
+static enum tool_exit choose_id(struct restoration *work)
+{
+    char text[RESTORE_ID_TEXT_SIZE];
+    if (work->has_given_id && work->id.checksum != compute_checksum(work))
+        return refuse(work, "--id does not fit: check its digits, and use the backup, the options "
+                            "and the release of the first restore");
+    if (work->has_given_id)
+        return TOOL_OK;
+    uint64_t now_us = clock_wall_us();
+    random_fill(&work->id, sizeof(work->id));
+    work->id.time_us = work->time_us;
+    work->id.start_us = work->time_us < now_us ? work->time_us : now_us;
+    work->id.checksum = compute_checksum(work);
+    if (work->cluster.count > 0)
+        tool_note(work->tool, "the other nodes can begin now, with --id %s",
+                  restore_id_format(&work->id, text));
     return TOOL_OK;
 }
 
@@ -256,6 +333,7 @@ static enum tool_exit fold_chain(struct restoration *work, const struct backup_c
     char until[TOOL_TIME_SIZE];
     backup_fold_free(work->fold);
     work->fold = backup_fold_new(&options, (uint32_t)work->chain->shard_count);
+    backup_fold_omit_keys(work->fold, &work->omitted);
     backup_reader_init(&reader, work->dest.storage, work->dest.dir, chain);
     while (err == BACKUP_OK && is_folded && backup_reader_has_file(&reader) &&
            reader.until_us < work->time_us) {
@@ -291,6 +369,34 @@ static enum tool_exit fold(struct restoration *work)
     return code;
 }
 
+static struct backup_restore describe_copy(const struct restoration *work)
+{
+    return (struct backup_restore){
+        .sources = backup_fold_sources(work->fold),
+        .shard_count = (uint32_t)work->chain->shard_count,
+        .time_us = work->id.start_us,
+        .changes_slots =
+            memcmp(&work->slot_rules, &work->chain->slot_rules, sizeof(work->slot_rules)) != 0,
+        .omitted = work->omitted,
+        .context = work->tool};
+}
+
+/* Only the rows say which slots the old shards had. So a first fold without keys finds them. */
+static enum tool_exit omit_foreign_shards(struct restoration *work)
+{
+    if (work->cluster.count <= BULK_LAYOUT_REPLICAS || work->chain->shard_count == 1)
+        return TOOL_OK;
+    for (uint32_t shard = 0; shard < work->chain->shard_count; shard++)
+        shard_set_add(&work->omitted, shard);
+    enum tool_exit code = fold(work);
+    if (code != TOOL_OK)
+        return code;
+    struct backup_restore copy = describe_copy(work);
+    work->omitted = backup_restore_find_foreign_shards(
+        &copy, (struct bulk_layout){&work->cluster, (uint32_t)work->shard_count, work->node});
+    return TOOL_OK;
+}
+
 static enum tool_exit check_import(struct restoration *work)
 {
     char time[TOOL_TIME_SIZE];
@@ -315,14 +421,6 @@ static bool report_writing(void *context, uint64_t done_size, uint64_t total_siz
     return true;
 }
 
-/* A wrong clock may have taken the time of the old log ahead, where it had to stay (L10). The log
- * of the new cluster begins in the present at the latest. */
-static uint64_t choose_start_time_us(const struct restoration *work)
-{
-    uint64_t now_us = clock_wall_us();
-    return work->time_us < now_us ? work->time_us : now_us;
-}
-
 static enum tool_exit build(struct restoration *work)
 {
     struct bulk_loader_options options = {.disk = disk_real(),
@@ -331,22 +429,17 @@ static enum tool_exit build(struct restoration *work)
                                           .slot_rules = work->slot_rules,
                                           .version = work->manifest.cluster_version,
                                           .former_cluster_id = work->chain->cluster_id,
-                                          .self = {.node = RESTORED_NODE},
-                                          .stamp_us = choose_start_time_us(work),
+                                          .seed = work->id.seed,
+                                          .hash_secret = work->id.hash_secret,
+                                          .self = {.node = work->node},
+                                          .cluster =
+                                              work->cluster.count > 0 ? &work->cluster : NULL,
+                                          .stamp_us = work->id.start_us,
                                           .report_progress = report_writing,
                                           .context = work->tool};
-    random_fill(&options.seed, sizeof(options.seed));
-    random_fill(&options.hash_secret, sizeof(options.hash_secret));
-    work->loader = bulk_loader_new(&options);
-    struct backup_restore copy = {
-        .sources = backup_fold_sources(work->fold),
-        .shard_count = (uint32_t)work->chain->shard_count,
-        .time_us = options.stamp_us,
-        .loader = work->loader,
-        .changes_slots =
-            memcmp(&work->slot_rules, &work->chain->slot_rules, sizeof(work->slot_rules)) != 0,
-        .report_progress = report_copying,
-        .context = work->tool};
+    struct backup_restore copy = describe_copy(work);
+    copy.loader = work->loader = bulk_loader_new(&options);
+    copy.report_progress = report_copying;
     if (!backup_restore_copy(&copy, &work->error))
         return bulk_loader_error(work->loader) == NULL && backup_fold_error(work->fold) == NULL
                    ? TOOL_PROBLEM
@@ -361,14 +454,18 @@ static enum tool_exit build(struct restoration *work)
 
 static void print_result(const struct restoration *work)
 {
-    char time[TOOL_TIME_SIZE];
+    char time[TOOL_TIME_SIZE], id[RESTORE_ID_TEXT_SIZE];
     uint64_t key_count = bulk_loader_key_count(work->loader);
     (void)tool_format_time(work->time_us, time);
+    (void)restore_id_format(&work->id, id);
     if (!work->tool->is_json) {
         printf("restored the state at %s: %" PRIu64 " keys\n"
-               "%s is node %d of a new cluster; start it with shards %" PRIu64 "\n"
-               "other nodes start with empty directories, and receive the data from this one\n",
-               time, key_count, work->dir, RESTORED_NODE, work->shard_count);
+               "%s is node %" PRIu64 " of a new cluster; start it with shards %" PRIu64 "\n",
+               time, key_count, work->dir, work->node, work->shard_count);
+        if (work->cluster.count == 0)
+            puts("other nodes start with empty directories, and receive the data from this one");
+        else
+            printf("it has only its own shards; restore each listed node with --id %s\n", id);
         return;
     }
     struct json json = {.to = stdout};
@@ -376,17 +473,22 @@ static void print_result(const struct restoration *work)
     json_string(&json, "time", time);
     json_number(&json, "keys", key_count);
     json_hex(&json, "cluster", bulk_loader_identity(work->loader)->cluster_id);
-    json_number(&json, "node", RESTORED_NODE);
+    json_number(&json, "node", work->node);
+    if (work->cluster.count > 0)
+        json_string(&json, "id", id);
     json_number(&json, "shards", work->shard_count);
     json_end(&json, '}');
 }
 
 static enum tool_exit restore(struct restoration *work)
 {
-    static enum tool_exit (*const steps[])(struct restoration *) = {choose_time,
+    static enum tool_exit (*const steps[])(struct restoration *) = {choose_cluster,
+                                                                    choose_time,
                                                                     choose_slot_rules,
+                                                                    choose_id,
                                                                     check_is_outside_of_backup,
                                                                     open_directory,
+                                                                    omit_foreign_shards,
                                                                     fold,
                                                                     check_import,
                                                                     move_old_data,
@@ -404,6 +506,7 @@ static enum tool_exit run(struct tool *tool)
 {
     struct restoration work = {.tool = tool, .dir = tool_option(tool, "--dir")};
     if (!tool_number_option(tool, "--shards", 1, BACKUP_SHARDS_MAX, &work.shard_count) ||
+        !tool_number_option(tool, "--node", 1, INT32_MAX, &work.node) ||
         !dest_open(&work.dest, tool, disk_read_only()))
         return TOOL_UNABLE;
     enum tool_exit code = restore(&work);
@@ -428,6 +531,9 @@ static const struct tool_option options[] = {
     {.name = "--key-group",
      .value = "GROUPS",
      .help = "'bull: 2 ...', none or default (default: as in the backup)"},
+    {.name = "--cluster", .value = "LIST", .help = "spread the shards over these nodes"},
+    {.name = "--node", .value = "N", .help = "with --cluster: the node whose directory DIR is"},
+    {.name = "--id", .value = "ID", .help = "with --cluster: what the first restore has printed"},
     {.name = "--force", .help = "move existing data in DIR to a subdirectory"},
     {0},
 };
@@ -439,7 +545,9 @@ const struct tool_command restore_command = {
         "The result is node 1 of a new cluster, with the keys, queues, users, functions,\n"
         "scripts, settings and tokens of that time. For a cluster, restore only on the\n"
         "machine of node 1. Start the other nodes with empty directories, and all with the\n"
-        "same list in the directive 'cluster'.\n",
+        "same list in the directive 'cluster'.\n"
+        "If the data do not fit on one disk, run it on each machine with --cluster and\n"
+        "--node. The result is a cluster as after RAFT GROW.\n",
     .operand = "DEST",
     .options = options,
     .run = run,

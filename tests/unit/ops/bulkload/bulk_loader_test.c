@@ -9,6 +9,8 @@
 #include <cmocka.h>
 
 #include "ops/bulkload/bulk_loader.h"
+#include "ops/bulkload/layout.h"
+#include "raft/membership/cluster_list.h"
 #include "router/slots/slot_map.h"
 #include "base/codec/row_key.h"
 #include "base/codec/slot.h"
@@ -26,6 +28,8 @@ struct site {
     struct kv_env *kv;
     struct bulk_loader *loader;
     struct row_map rows[SHARDS];
+    const struct members *cluster;
+    uint64_t node;
 };
 
 static struct bulk_loader *new_loader(const struct site *site)
@@ -33,17 +37,30 @@ static struct bulk_loader *new_loader(const struct site *site)
     return bulk_loader_new(&(struct bulk_loader_options){.disk = site->disk,
                                                          .dir = "d",
                                                          .shards = SHARDS,
+                                                         .self.node = site->node,
+                                                         .cluster = site->cluster,
                                                          .memory_max = 4096,
                                                          .kv = site->kv,
                                                          .avoids_threads = true});
 }
 
-static void begin(struct site *site)
+static void begin_as(struct site *site, const struct members *cluster, uint64_t node)
 {
-    *site = (struct site){.disk = sim_disk_new()};
+    *site = (struct site){.disk = sim_disk_new(), .cluster = cluster, .node = node};
     site->kv = kv_memory_new_on(site->disk);
     assert_int_equal(disk_make_dir(site->disk, "d"), DISK_OK);
     site->loader = new_loader(site);
+}
+
+static void begin(struct site *site)
+{
+    begin_as(site, NULL, 0);
+}
+
+static bool has_shard(const struct site *site, uint32_t shard)
+{
+    return site->cluster == NULL ||
+           bulk_layout_has_shard((struct bulk_layout){site->cluster, SHARDS, site->node}, shard);
 }
 
 static void finish_and_read(struct site *site)
@@ -54,6 +71,8 @@ static void finish_and_read(struct site *site)
         char path[64];
         struct kv *kv;
         struct bytes key, value;
+        if (!has_shard(site, (uint32_t)shard))
+            continue;
         (void)snprintf(path, sizeof(path), "d/shard-%04d/gen-00000002", shard);
         assert_int_equal(site->kv->ops->open(site->kv, path, &(struct kv_options){0}, &kv, &text),
                          0);
@@ -231,11 +250,66 @@ static void a_directory_with_data_is_refused_and_not_changed(void **state)
     end(&site);
 }
 
+/* Odd nodes are not given the keys of other nodes. */
+static void build_node(struct site *site, const struct members *cluster, uint64_t node)
+{
+    begin_as(site, cluster, node);
+    for (int i = 0; i < 100; i++) {
+        struct bytes key = bytes_of(&i, sizeof(i));
+        struct slot_range slots = {slot_of_key(NULL, key), slot_of_key(NULL, key)};
+        if (node % 2 == 1 &&
+            !bulk_layout_has_slots((struct bulk_layout){cluster, SHARDS, node}, slots))
+            continue;
+        assert_true(bulk_loader_add_key(site->loader, 5, key, LONG_HEAD));
+        assert_true(bulk_loader_add_element(site->loader, BYTES_LITERAL("e"), key));
+        assert_true(bulk_loader_add_token(site->loader, slots, key, LONG_HEAD));
+        assert_true(bulk_loader_add_element(site->loader, BYTES_LITERAL("t"), key));
+    }
+    finish_and_read(site);
+}
+
+static void assert_same_rows(const struct row_map *a, const struct row_map *b)
+{
+    assert_true(count_rows(a, ROW_KIND_ELEMENT) > 0);
+    assert_int_equal(a->count, b->count);
+    for (size_t i = 0; i < a->count; i++) {
+        assert_true(bytes_equal(buf_bytes(&a->items[i].key), buf_bytes(&b->items[i].key)));
+        assert_true(bytes_equal(buf_bytes(&a->items[i].value), buf_bytes(&b->items[i].value)));
+    }
+}
+
+static void separate_builds_give_the_replicas_of_a_shard_equal_rows(void **state)
+{
+    (void)state;
+    enum { NODES = 5 };
+    struct site sites[NODES];
+    struct members cluster;
+    struct buf error = {0};
+    assert_true(cluster_list_parse("1=a:1,2=b:1,3=c:1,4=d:1,5=e:1", &cluster, &error));
+    for (uint64_t at = 0; at < NODES; at++)
+        build_node(&sites[at], &cluster, at + 1);
+    for (uint32_t shard = 0; shard < SHARDS; shard++) {
+        const struct site *last = NULL;
+        int count = 0;
+        for (const struct site *site = sites; site < sites + NODES; site++) {
+            if (!has_shard(site, shard))
+                continue;
+            if (count++ > 0)
+                assert_same_rows(&last->rows[shard], &site->rows[shard]);
+            last = site;
+        }
+        assert_int_equal(count, shard == 0 ? NODES : BULK_LAYOUT_REPLICAS);
+    }
+    for (int at = 0; at < NODES; at++)
+        end(&sites[at]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(keys_get_their_shard_a_new_object_id_and_counts),
         cmocka_unit_test(tokens_reach_each_shard_with_their_slots_and_the_catalog_the_first),
+        cmocka_unit_test(separate_builds_give_the_replicas_of_a_shard_equal_rows),
         cmocka_unit_test(a_repeated_key_fails_the_build_and_leaves_nothing),
         cmocka_unit_test(the_error_for_a_damaged_row_names_its_key_token_or_queue),
         cmocka_unit_test(a_directory_with_data_is_refused_and_not_changed),
