@@ -170,8 +170,7 @@ def test_after_raft_grow_the_shards_follow_the_replicas(kubelet):
     with showing_logs(kubelet):
         shell(f"""kubectl create secret generic grow --from-literal='a.conf=cluster-secret b' \
                 --from-literal='b.conf=requirepass a'
-            helm install quoin-g {REQUIRED},secret=grow,stopSeconds=600 \
-                --set-string config.enable-debug-command=yes""")
+            helm install quoin-g {REQUIRED},secret=grow,stopSeconds=600""")
         release = Release(kubelet, "quoin-g", "a")
         release.wait_for_size(3)
         same(release.call("RAFT", "GROW"), b"OK")
