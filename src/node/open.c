@@ -21,6 +21,7 @@
 #include "ops/cluster/cluster_state.h"
 #include "raft/group/openings.h"
 #include "raft/group/remote.h"
+#include "raft/group/split.h"
 #include "raft/peers/peers_metrics.h"
 #include "raft/snapshot/snapshot_metrics.h"
 #include "raft/wal/journal.h"
@@ -233,6 +234,7 @@ static void begin_as_child(struct shard_options *options, struct buf *no_members
 {
     buf_clear(no_members);
     members_append(no_members, &(struct members){0});
+    options->is_child = true;
     options->wal_is_fresh = options->store.create = false;
     options->has_others |= options->recovered->base.index == 0;
     options->store.members = buf_bytes(no_members);
@@ -288,7 +290,7 @@ static bool open_next_shard(struct node *node, struct shard_openings *openings, 
         return false;
     replicas_add(&node->replicas, shard); /* node_close closes what is open. */
     shard_set_election_timeout(shard, node->limits.election_timeout_us);
-    if (id > 0 && shard_has_lost_rows(shard) && !shard_has_own_member(shard))
+    if (!shard_should_have_rows(shard))
         buf_clear(error); /* The shard is on other nodes, or has not arrived yet. */
     if (error->size > 0) {
         log_write(node->log, LOG_LEVEL_WARNING, "Shard %u: recovery: %s%.*s", id,

@@ -8,6 +8,7 @@
 #include "base/util/stable_array.h"
 #include "data/value/keyspaces.h"
 #include "exec/state/counters.h"
+#include "raft/group/split.h"
 
 struct startup {
     struct startup_options options;
@@ -91,7 +92,10 @@ static void log_recovery(const struct startup *startup)
 {
     uint32_t quiet = 0;
     REPLICAS_FOR_EACH(startup->options.replicas, id) {
-        struct shard_status status = shard_status(replicas_get(startup->options.replicas, id));
+        const struct shard *shard = replicas_get(startup->options.replicas, id);
+        struct shard_status status = shard_status(shard);
+        if (!shard_should_have_rows(shard))
+            continue;
         if (status.start == SHARD_START_FRESH || status.start == SHARD_START_SKIPPED)
             quiet++;
         else

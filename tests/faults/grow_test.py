@@ -333,13 +333,37 @@ def test_the_restores_of_the_nodes_of_a_cluster_must_fit_each_other():
                 (["--node", 2, "--cluster", listed, "--id", first, "--shards", 5], "not fit")]:
             assert text in admin(*second, *words, code=2).stderr
         assert not os.path.exists(cluster[2].data)
-        for number in (2, 3, 4):
-            admin("restore", dest, "--dir", cluster[number].data, "--cluster", listed,
-                  "--node", number, "--id", first, code=0)
         for node in cluster.servers.values():
             node.directives["shards"] = 16
+        cluster[1].start(wait=False)
+        cluster[3].start(wait=False)  # Its restore was forgotten.
+        wait_for(lambda: os.path.exists(os.path.join(cluster[3].data, "quoin.id")))
+        cluster.kill(3)
+        for number in (2, 3, 4):
+            admin("restore", dest, "--dir", cluster[number].data, "--cluster", listed,
+                  "--node", number, "--id", first, "--force", code=0)
         cluster.start_all()
         check(cluster.client(4))  # The id has the time, so no node has the later key.
+        cluster.stop(2)
+        assert "already restored" in admin(*second, "--node", 2, "--cluster", listed, "--id", first,
+                                           "--force", code=2).stderr
+        assert "rows are lost" not in cluster[2].log()
+
+
+def test_a_node_that_has_missed_splits_is_not_reported_as_damaged():
+    with Cluster(3) as cluster:
+        fill(cluster.client(1))
+        cluster.kill(3)
+        same(cluster.on_leader("RAFT", "GROW"), b"OK")
+        wait_for(lambda: int(cluster.raft(1)["shards"]) > 1, SECONDS, "a split")
+        cluster.start(3)
+
+        def is_healthy():
+            status = admin("status", "-u", url(cluster[3]))
+            assert "damaged" not in status.stdout, status.stdout
+            return status.returncode == 0 and cluster.raft(3)["placement_state"] == "settled"
+        wait_for(is_healthy, SECONDS)
+        check(cluster.client(3))
 
 
 def test_the_changes_of_a_shard_outlive_its_replicas_and_their_restarts():

@@ -53,11 +53,12 @@ static void print_progress(const struct client_reply *health)
     const struct client_reply *import = client_field(health, "import");
     for (size_t i = 0; i < snapshots->count; i++) {
         const struct client_reply *one = &snapshots->elements[i];
-        (void)printf(
-            "snapshot of shard %" PRIu64 " for node %" PRIu64 ": %.1f of about %.1f MB in %" PRIu64
-            " s\n",
-            number_of(one, "shard"), number_of(one, "to"), (double)number_of(one, "bytes") / 1e6,
-            (double)number_of(one, "expected_bytes") / 1e6, number_of(one, "elapsed_ms") / 1000);
+        uint64_t sent = number_of(one, "bytes"), expected = number_of(one, "expected_bytes");
+        (void)printf("snapshot of shard %" PRIu64 " for node %" PRIu64
+                     ": %.1f of about %.1f MB in %" PRIu64 " s\n",
+                     number_of(one, "shard"), number_of(one, "to"), (double)sent / 1e6,
+                     (double)(sent > expected ? sent : expected) / 1e6,
+                     number_of(one, "elapsed_ms") / 1000);
     }
     if (text_of(import, "source").size > 0)
         (void)printf("import from %.*s: %.*s, link %.*s, %" PRIu64 " keys, offset %" PRIu64

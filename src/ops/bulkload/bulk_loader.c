@@ -28,7 +28,7 @@ static void draw_members(const struct members *cluster, struct prng *prng,
     }
 }
 
-static struct identity draw_identity(const struct bulk_loader_options *options)
+struct identity bulk_loader_draw_identity(const struct bulk_loader_options *options)
 {
     /* The caller may have drawn other ids from the same seed. */
     struct prng prng = prng_init(options->seed ^ UINT64_C(0x6275696c64657221));
@@ -59,7 +59,7 @@ struct bulk_loader *bulk_loader_new(const struct bulk_loader_options *options)
     ASSERT(options->shards >= 1 && options->shards <= WAL_GROUPS_MAX);
     struct bulk_loader *loader = mem_zero(sizeof(*loader));
     loader->options = *options;
-    loader->identity = draw_identity(options);
+    loader->identity = bulk_loader_draw_identity(options);
     loader->layout =
         (struct bulk_layout){&loader->identity.members, options->shards, loader->identity.node_id};
     loader->object_counts = mem_zero(options->shards * sizeof(*loader->object_counts));

@@ -54,6 +54,9 @@ struct bulk_loader_options {
     void *context;
 };
 
+/* Returns the content of quoin.id that a build with these options writes. */
+struct identity bulk_loader_draw_identity(const struct bulk_loader_options *options);
+
 /* Never returns NULL. If the directory cannot be used, bulk_loader_error has the reason. An
  * incomplete earlier build is discarded first. */
 struct bulk_loader *bulk_loader_new(const struct bulk_loader_options *options);

@@ -287,7 +287,7 @@ static const char *rows_state_name(const struct replicas *replicas, const struct
     if (shard_is_remote(shard) && shard_members(shard)->count == 0)
         return "remote";
     if (shard_has_lost_rows(shard))
-        return "lost";
+        return shard_awaits_first_rows(shard) ? "arriving" : "lost";
     if (shard_has_lost_memory(shard))
         return "refilling";
     return shard_damage_text(shard) == NULL ? "whole" : "damaged";

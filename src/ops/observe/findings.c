@@ -324,6 +324,7 @@ static bool needs_snapshot(const struct survey *survey, const struct survey_node
                            uint32_t shard)
 {
     return bytes_is_word(find_follower(survey, node, shard).state, "snapshot") &&
+           !bytes_is_word(node->info.shards[shard].rows, "cloning") &&
            !is_arriving(survey, node, shard);
 }
 

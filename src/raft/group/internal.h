@@ -97,6 +97,7 @@ struct shard {
 
     uint64_t reset_batch;     /* the WAL batch in which a snapshot replaced the log */
     uint64_t members_applied; /* the last MEMBERS entry that was applied since the start */
+    bool is_child;            /* of a split */
     bool is_not_electable;    /* this node must not campaign for leadership */
     bool is_frozen;           /* a snapshot is being published (shard_set_frozen) */
     uint64_t refused_entries; /* append messages that were dropped: malformed, or the log is full */

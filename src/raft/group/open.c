@@ -341,6 +341,7 @@ struct shard *shard_open_rows(const struct shard_options *options, struct buf *e
     shard->id = options->id;
     shard->node_id = options->node_id;
     shard->store_id = options->store_id;
+    shard->is_child = options->is_child;
     shard->wal = options->wal;
     shard->tail_max = options->tail_max;
     shard->compaction.archived_index = UINT64_MAX;

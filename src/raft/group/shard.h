@@ -44,6 +44,7 @@ struct shard_options {
     struct wal *wal;
     const struct wal_group_state *recovered; /* the recovered log; used only by shard_open */
     bool has_lost_memory;                    /* see raft_restored.memory_lost */
+    bool is_child;                           /* of a split */
     bool is_new;                             /* see raft_restored.is_new */
     bool wal_is_fresh;                       /* the WAL was created by this start */
     bool has_others;                         /* other members may also have the rows */
@@ -407,8 +408,8 @@ const char *shard_damage_text(const struct shard *shard);
 /* True until a snapshot has replaced the lost rows. */
 bool shard_has_lost_rows(const struct shard *shard);
 
-/* True if the replica comes from a split, and has had neither rows nor members yet. Its rows count
- * as lost, but this is no fault of the node, and its empty member list says nothing. */
+/* True if the replica comes from a split, and has never had rows on this node. They count as lost,
+ * but this is no fault of the node, and its member list says nothing. */
 bool shard_awaits_first_rows(const struct shard *shard);
 
 /* True if the shard has voters besides this node. They have the same rows, so a snapshot can

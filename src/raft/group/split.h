@@ -48,6 +48,10 @@ struct shard *shard_find_child(const struct replicas *replicas, const struct sha
 bool shard_awaits_clone(const struct replicas *replicas, uint32_t id);
 bool shard_needs_rows_of_others(const struct replicas *replicas, uint32_t id);
 
+/* False if the rows are absent because the shard awaits its first ones, or is on other nodes.
+ * Unlike shard_is_remote, it also works before the catalog is read. */
+bool shard_should_have_rows(const struct shard *shard);
+
 /* Lets the shard enter the term if its own is lower. Returns whether its term is durable. */
 MUST_USE bool shard_store_term(struct shard *shard, uint64_t term);
 

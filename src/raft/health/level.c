@@ -95,7 +95,7 @@ static enum health_level find_cause(struct health *health, uint32_t id)
     if (has_old_users(health, id))
         cause = worse_of(cause, HEALTH_OLD_USERS);
     if ((shard_damage_text(shard) != NULL || shard_has_lost_rows(shard)) &&
-        (!shard_is_remote(shard) || shard_has_own_vote(shard)) &&
+        (!shard_is_remote(shard) || shard_has_own_vote(shard)) && !shard_awaits_first_rows(shard) &&
         !shard_awaits_clone(health->subjects.replicas, id))
         cause = worse_of(cause, HEALTH_DAMAGE);
     if (stall_blocks_flushes(health, id))

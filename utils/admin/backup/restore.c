@@ -106,6 +106,8 @@ static enum tool_exit choose_time(struct restoration *work)
     work->chain = backup_manifest_find_chain(manifest, work->time_us, NULL);
     if (work->chain != NULL)
         return TOOL_OK;
+    if (work->has_given_id)
+        buf_append_string(&work->error, "--id does not fit: ");
     buf_printf(&work->error,
                "the backup does not cover %s; it begins at %s and ends at %s, and "
                "quoin-admin verify lists the periods in between",
@@ -249,6 +251,35 @@ static enum tool_exit mark_finished(struct restoration *work)
     return is_ok ? TOOL_OK : TOOL_UNABLE;
 }
 
+static struct bulk_loader_options describe_build(const struct restoration *work)
+{
+    return (struct bulk_loader_options){.disk = disk_real(),
+                                        .dir = work->dir,
+                                        .shards = (uint32_t)work->shard_count,
+                                        .slot_rules = work->slot_rules,
+                                        .version = work->manifest.cluster_version,
+                                        .former_cluster_id = work->chain->cluster_id,
+                                        .seed = work->id.seed,
+                                        .hash_secret = work->id.hash_secret,
+                                        .self = {.node = work->node},
+                                        .cluster = work->cluster.count > 0 ? &work->cluster : NULL,
+                                        .stamp_us = work->id.start_us,
+                                        .context = work->tool};
+}
+
+/* The new directory would be the same member, but lack its votes and acknowledged writes (L4). */
+static bool is_restored_already(const struct restoration *work)
+{
+    struct bulk_loader_options options = describe_build(work);
+    struct identity old;
+    struct buf ignored = {0};
+    bool is_same = identity_read(disk_real(), work->dir, &old, &ignored) == IDENTITY_OK &&
+                   old.store_id == bulk_loader_draw_identity(&options).store_id &&
+                   restoring_check_is_finished(disk_real(), work->dir, &ignored);
+    buf_free(&ignored);
+    return is_same;
+}
+
 /* Old data remain usable until the backup was read, so their directory is marked later. */
 static enum tool_exit open_directory(struct restoration *work)
 {
@@ -266,6 +297,10 @@ static enum tool_exit open_directory(struct restoration *work)
         return report_disk_error(work, work->dir);
     if (!work->has_old_data)
         return mark_unfinished(work);
+    if (is_restored_already(work))
+        return refuse(work, "this node was already restored with this id, and a second restore "
+                            "would lose its acknowledged writes. Start it as it is, or with an "
+                            "empty directory; or restore all nodes with a new id");
     if (tool_option(work->tool, "--force") != NULL)
         return TOOL_OK;
     buf_printf(&work->error, "%s has data; with --force, they are moved to a subdirectory",
@@ -423,20 +458,8 @@ static bool report_writing(void *context, uint64_t done_size, uint64_t total_siz
 
 static enum tool_exit build(struct restoration *work)
 {
-    struct bulk_loader_options options = {.disk = disk_real(),
-                                          .dir = work->dir,
-                                          .shards = (uint32_t)work->shard_count,
-                                          .slot_rules = work->slot_rules,
-                                          .version = work->manifest.cluster_version,
-                                          .former_cluster_id = work->chain->cluster_id,
-                                          .seed = work->id.seed,
-                                          .hash_secret = work->id.hash_secret,
-                                          .self = {.node = work->node},
-                                          .cluster =
-                                              work->cluster.count > 0 ? &work->cluster : NULL,
-                                          .stamp_us = work->id.start_us,
-                                          .report_progress = report_writing,
-                                          .context = work->tool};
+    struct bulk_loader_options options = describe_build(work);
+    options.report_progress = report_writing;
     struct backup_restore copy = describe_copy(work);
     copy.loader = work->loader = bulk_loader_new(&options);
     copy.report_progress = report_copying;
@@ -465,7 +488,10 @@ static void print_result(const struct restoration *work)
         if (work->cluster.count == 0)
             puts("other nodes start with empty directories, and receive the data from this one");
         else
-            printf("it has only its own shards; restore each listed node with --id %s\n", id);
+            printf(
+                "these are only the keys of its own shards; before the first start, restore each "
+                "other listed node once, with --id %s\n",
+                id);
         return;
     }
     struct json json = {.to = stdout};

@@ -88,7 +88,8 @@ function snapshotTable({ snapshots }) {
     { title: "Shard", cell: ({ shard }) => shard },
     { title: "Nodes", cell: ({ from, to }) => `${from} → ${to}` },
     { title: "Sent", cell: ({ bytes, expected_bytes }) =>
-      [bar(bytes / (expected_bytes || 1)), size(bytes), muted(` of about ${size(expected_bytes)}`)] },
+      [bar(bytes / (expected_bytes || 1)), size(bytes),
+        muted(` of about ${size(Math.max(bytes, expected_bytes))}`)] },
     { title: "Running for", kind: "number", cell: ({ elapsed_ms }) => duration(elapsed_ms) },
   ], snapshots);
 }
