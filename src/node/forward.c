@@ -118,7 +118,7 @@ void node_delete_receipts(struct node *node)
             continue;
         log.applied_index = shard_applied_index(shard);
         log.next_index = shard_next_index(shard);
-        log.nodes = shard_members(shard);
+        log.nodes = placement_is_on(node->placement) ? node_members(node) : shard_members(shard);
         struct buf rows = {0};
         forward_server_delete_receipts(node->forward_server, id, &log, node->now.boot_us, &rows);
         if (rows.size > 0)
@@ -144,8 +144,8 @@ void node_welcome_origins(struct node *node)
 {
     if (node->origin == NULL)
         return;
-    if (forward_server_take_news(node->forward_server))
-        active_set_request_turn_of_all(node->replicas.active_set);
+    for (uint32_t id; forward_server_take_news(node->forward_server, &id);)
+        shard_request_turn(node_shard(node, id));
     uint64_t index;
     ACTIVE_SET_FOR_EACH(&node->replicas, id) {
         if (!loan_newest_executed_index(node->exec, id, 0, &index) || index == 0)

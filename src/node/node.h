@@ -35,6 +35,8 @@ struct node_options {
     /* Log entries with more than eight times this size are sent to other nodes in parts; 0: the
      * default. */
     size_t entry_part_size;
+    /* After RAFT GROW, no split is planned beyond this number of shards; 0: the default. */
+    uint32_t planned_shards_max;
     struct turn_time (*read_clocks)(void *context);
     void *clock_context;
     uint64_t
@@ -74,6 +76,9 @@ enum node_state {
 };
 uint64_t node_next_epoch(const struct node *node);
 
+/* Returns how long the event loop may sleep: until the nearest deadline of clients, shards,
+ * commands and links. */
+int64_t node_max_sleep_us(struct node *node);
 /* Waits for events until the next deadline, or not at all if may_wait is false. */
 struct net_events node_poll(struct node *node, bool may_wait);
 /* Runs one turn of the event loop. events: the result of node_poll. */

@@ -25,6 +25,10 @@ static void add_shard(struct node *node, struct shard *shard)
     exec_add_shard(node->exec, id);
     archive_add_shard(node->archive, id);
     cuts_handle_split(node->cuts);
+}
+
+static void update_limits(struct node *node)
+{
     node_divide_limits(node);
     exec_set_limits(node->exec, limits_for_exec(&node->limits, node->options.long_work_min));
 }
@@ -39,13 +43,11 @@ static bool take_newer_table(const struct shard *shard, struct slot_table *table
     return true;
 }
 
-static void grow_to_table_of(struct node *node, const struct shard *owner)
+static void grow_to_table(struct node *node, const struct slot_table *table)
 {
-    struct slot_table table = *slot_map_table(&node->slot_map);
     struct shard *children[SLOT_TABLE_SHARDS_MAX];
     uint32_t first = node->replicas.shard_count;
-    (void)take_newer_table(owner, &table);
-    for (uint32_t id = first; id < table.shard_count; id++) {
+    for (uint32_t id = first; id < table->shard_count; id++) {
         if ((children[id] = node_open_child(node, id)) != NULL)
             continue;
         /* Without the child, this node would route its keys to the parent (L14). */
@@ -54,23 +56,45 @@ static void grow_to_table_of(struct node *node, const struct shard *owner)
             shard_close(children[id]);
         return;
     }
-    slot_map_set_table(&node->slot_map, &table);
-    for (uint32_t id = first; id < table.shard_count; id++)
+    slot_map_set_table(&node->slot_map, table);
+    for (uint32_t id = first; id < table->shard_count; id++)
         add_shard(node, children[id]);
+    update_limits(node);
     server_update_shards(node->server);
-    log_write(node->log, LOG_LEVEL_NOTICE, "Shard %u has split; the cluster has %u shards",
-              shard_id(owner), table.shard_count);
+    log_write(node->log, LOG_LEVEL_NOTICE, "A shard has split; the cluster has %u shards",
+              table->shard_count);
     if (wal_group_count(node->wal) == node->replicas.shard_count) {
         wal_recovery_free(node->early_children);
         node->early_children = NULL;
     }
 }
 
+/* The leader of a parent must end its term before it routes by the new table (raft/group/split.h).
+ * A follower may apply the split entry earlier, and send its table. */
+static bool leads_parent_of(const struct node *node, const struct slot_table *table)
+{
+    REPLICAS_FOR_EACH(&node->replicas, id) {
+        if (shard_lead_term(node_shard(node, id)) != 0 &&
+            table->ranges[id].last != slot_map_range(&node->slot_map, id).last)
+            return true;
+    }
+    return false;
+}
+
 void node_follow_splits(struct node *node)
 {
     ACTIVE_SET_FOR_EACH(&node->replicas, id) {
-        if (shard_slots_version(node_shard(node, id)) > node->replicas.shard_count)
-            grow_to_table_of(node, node_shard(node, id));
+        struct slot_table table;
+        table.shard_count = node->replicas.shard_count;
+        if (take_newer_table(node_shard(node, id), &table))
+            grow_to_table(node, &table);
+    }
+    const struct slot_table *reported = placement_slot_table(node->placement);
+    if (reported->shard_count > node->replicas.shard_count && !leads_parent_of(node, reported))
+        grow_to_table(node, reported);
+    if (placement_remote_count(node->placement) != node->limits.remote_count) {
+        node->limits.remote_count = placement_remote_count(node->placement);
+        update_limits(node);
     }
 }
 
@@ -97,7 +121,7 @@ bool node_restore_slot_table(struct node *node, struct buf *error)
 
 void node_divide_limits(struct node *node)
 {
-    uint32_t count = node->replicas.shard_count;
+    uint32_t count = limits_count_replicas(&node->limits);
     limits_update(&node->limits);
     node->replicas.backlog_excess_max = node->limits.backlog_excess_max;
     REPLICAS_FOR_EACH(&node->replicas, id) {

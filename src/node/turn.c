@@ -8,6 +8,7 @@
 #include "exec/task/poison.h"
 #include "exec/turn.h"
 #include "node/internal.h"
+#include "raft/group/split.h"
 
 enum {
     WAIT_MAX_US = 100000,
@@ -19,13 +20,12 @@ enum {
     LOG_SLOW_US = 1000,
     LOG_SYNC_SLOW_US = 20000, /* the same limit if the event loop thread may also sync the log */
     LOG_SLOW_SHARE = 100,
+    IDLE_CHECKS_MAX = 64, /* shards that check_idle_shards visits in one turn */
 };
 
 /* ---- poll ---- */
 
-/* Returns how long the event loop may sleep: until the nearest deadline of clients, shards,
- * commands and links. */
-static int64_t max_sleep_us(struct node *node)
+int64_t node_max_sleep_us(struct node *node)
 {
     if (exec_has_work(node->exec) || node_has_forwarded_work(node) ||
         admin_needs_turn(node->admin) || cuts_need_turn(node->cuts))
@@ -64,7 +64,7 @@ struct net_events node_poll(struct node *node, bool may_wait)
     ASSERT(node->loop != NULL || !node->options.has_threads);
     if (node->loop == NULL)
         return (struct net_events){0};
-    return net_poll(node->loop, may_wait ? max_sleep_us(node) : 0);
+    return net_poll(node->loop, may_wait ? node_max_sleep_us(node) : 0);
 }
 
 /* Reads everything from the descriptor. Otherwise it would stay readable, and the next poll would
@@ -214,14 +214,32 @@ static void flush_shards(struct node *node)
     policy.pace = pace;
     policy.is_last = is_last;
     ACTIVE_SET_FOR_EACH(&node->replicas, id) {
+        if (cuts_delay_flush(node->cuts, id))
+            continue;
         policy.is_wanted =
             is_wanted ||
             (is_long && (id == pinning || wal_pinned_bytes(node->wal, id) > wal_max)) ||
             admin_needs_flush(node->admin, id) || cuts_need_flush(node->cuts, id) ||
             snapshots_need_flush(node->snapshots, id) || exec_disk_needs_flush(node->exec, id) ||
-            shard_log_is_full(node_shard(node, id));
+            shard_log_is_full(node_shard(node, id)) ||
+            shard_split_needs_flush(node_shard(node, id));
         policy.lacks_room = health_lacks_flush_space(node->health, id);
         shard_flush(node_shard(node, id), &policy, node->now.boot_us / 1000, node->workers.store);
+    }
+}
+
+/* Of many shards, each turn checks another part. */
+static void check_idle_shards(const struct node *node)
+{
+    const struct active_set *active_set = node->replicas.active_set;
+    uint32_t parts = (node->replicas.shard_count + IDLE_CHECKS_MAX - 1) / IDLE_CHECKS_MAX;
+    for (uint32_t id = active_set->first % parts; id < node->replicas.shard_count; id += parts) {
+        if (shard_set_has(&active_set->active, id))
+            continue;
+        active_set_check_idle(active_set, id);
+        exec_check_idle(node->exec, id);
+        ASSERT(node->peers == NULL ||
+               node->published[id].lead_term == shard_lead_term(node_shard(node, id)));
     }
 }
 
@@ -233,14 +251,8 @@ static void deactivate_shards(struct node *node)
         return;
     exec_deactivate_shards(node->exec);
     active_set_end_turn(node->replicas.active_set);
-    for (uint32_t id = 0; !node->options.has_threads && id < node->replicas.shard_count; id++) {
-        if (shard_set_has(&node->replicas.active_set->active, id))
-            continue;
-        active_set_check_idle(node->replicas.active_set, id);
-        exec_check_idle(node->exec, id);
-        ASSERT(node->peers == NULL ||
-               node->published[id].lead_term == shard_lead_term(node_shard(node, id)));
-    }
+    if (!node->options.has_threads)
+        check_idle_shards(node);
 }
 
 /* ---- disk space ---- */
@@ -335,6 +347,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     acknowledge_durable_batches(node);
     /* A node that has lost a leadership must know it before it executes the next command (L9). */
     leadership_update(node->exec, node->now);
+    placement_begin_turn(node->placement);
     server_empty_outbox(node->server);
     node_update_cluster(node);
     /* The requests that have just arrived may rely on the version of their sender. */
@@ -372,6 +385,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     if (stopping_phase(node->stopping) != STOPPING_NOT_YET)
         cuts_stop(node->cuts);
     cuts_update(node->cuts);
+    placement_end_turn(node->placement);
     flush_shards(node);
     admin_update(node->admin);
     server_handle_applied_entries(node->server);

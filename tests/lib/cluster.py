@@ -124,11 +124,11 @@ class Cluster:
             self[number].wait_until_it_answers(self.port(number))
             self.down.discard(number)
 
-    def add(self, number, others, seconds=60):
+    def add(self, number, others, seconds=60, **directives):
         """Starts an empty node that waits, and takes it in as a voter. An election may drop the
         request, so it is repeated in each new term."""
-        self.make(number, [*others, number]).start(wait=False)
-        address = f"{self.address(number)}@{self.peer_port(number)}"
+        self.make(number, [*others, number], **directives).start(wait=False)
+        address = self.listed([number]).partition("=")[2]
         terms = set()  # in which the request was accepted
 
         def is_voter():
@@ -374,8 +374,9 @@ class Cluster:
         def has_stored(shard, goal):
             leader = self.leader(shard)
             info = self[leader].info()
+            absent = f"match={0 if info['placement_state'] == 'off' else goal}"
             return info["aof_buffer_length"] == info["aof_pending_bio_fsync"] == "0" and all(
-                int(fields(info.get(f"shard{shard}_peer{number}", "match=0"))["match"]) >= goal
+                int(fields(info.get(f"shard{shard}_peer{number}", absent))["match"]) >= goal
                 for number in self.running() if number != leader)
         for shard in range(self.shard_count):
             goal = int(shard_line(self.raft(self.leader(shard)), shard)["last"])

@@ -20,6 +20,7 @@
 #include "exec/state/locking.h"
 #include "exec/state/logged_messages.h"
 #include "exec/state/outbox.h"
+#include "exec/state/remote_shard.h"
 #include "exec/state/schedule.h"
 #include "exec/state/sessions.h"
 #include "exec/state/settings.h"
@@ -61,6 +62,7 @@ struct exec_shard {
     struct large_entry large;
     struct shard_change_stream change_stream;
     struct shard_unfinished unfinished;
+    struct remote_shard remote;
 };
 
 /* Writes are refused, for instance on a full disk (exec_refuse_writes). */

@@ -44,6 +44,16 @@ bool store_has_flushed_split(const struct store *store)
     return store_holds_split(store) && store->flushed.index == store->held_index;
 }
 
+void store_expect_split(struct store *store, bool is_expected)
+{
+    store->expects_split = is_expected;
+}
+
+bool store_sweeps_foreign_rows(const struct store *store)
+{
+    return store->foreign.is_on && store->sweep_pending;
+}
+
 bool store_can_clone(const struct store *store)
 {
     return store_has_flushed_split(store) && store->phase == STORE_PHASE_OPEN &&

@@ -430,6 +430,17 @@ size_t store_buffered_bytes(const struct store *store)
     return store->active->payload_size + (frozen == NULL ? 0 : frozen->payload_size);
 }
 
+bool store_split_needs_flush(const struct store *store)
+{
+    return store->expects_split && store_buffered_bytes(store) >= SPLIT_UNWRITTEN_SIZE / 4;
+}
+
+bool store_can_split_quickly(const struct store *store)
+{
+    return store->work.kind == WORK_NONE && store_buffered_bytes(store) <= SPLIT_UNWRITTEN_SIZE &&
+           store->memtable.size <= SPLIT_UNWRITTEN_SIZE;
+}
+
 /* LevelDB writes each small row twice: first to its log, and later to a table, while the log still
  * exists. A large value is written once to a blob file, and the rest of its share is left for
  * moving living values.
@@ -496,8 +507,8 @@ size_t store_buffer_memory(const struct store *store)
  * errors. The new rows may use the same keys for other data. */
 void store_reset_after_import(struct store *store, const struct meta *meta)
 {
-    ASSERT(meta->index > store->applied.index || store->phase == STORE_PHASE_FAILED);
-    ASSERT(store->users == 0 && !store->flush_under_way && store->kv != NULL);
+    ASSERT(meta->index >= store->applied.index || store->phase == STORE_PHASE_FAILED);
+    ASSERT(store->users == 0 && !store->flush_under_way);
     ASSERT(store->work.kind == WORK_NONE && list_is_empty(&store->exports));
     struct store_frozen *frozen = &store->frozen;
     store_drop_preparation(store);
@@ -525,7 +536,16 @@ void store_reset_after_import(struct store *store, const struct meta *meta)
     store->failures = 0;
     store->flush_failures = 0;
     store->flush_at_ms = 0;
-    store_reset_memtable_size(store);
+    if (store->kv != NULL) {
+        store_reset_memtable_size(store);
+        return;
+    }
+    struct buf why = {0};
+    buf_append_string(&why, "the replica was deleted");
+    mark_rows_lost(store, STORE_ABSENT, &why);
+    buf_free(&why);
+    meta_copy(&store->flushed, meta);
+    store->sweep_pending = store->has_closed_tables = false;
 }
 
 bool store_is_open(const struct store *store)

@@ -116,6 +116,9 @@ struct store_preparation {
     bool is_running;
 };
 
+/* The limit of the row buffer, and of the memtable, before a split. */
+enum { SPLIT_UNWRITTEN_SIZE = 4 << 20 };
+
 /* The rows in LevelDB's memory, which LevelDB would have to replay at its next opening. */
 struct memtable_estimate {
     size_t size;
@@ -179,6 +182,7 @@ struct store {
     struct list retired; /* released row buffers, which are freed a few entries at a time */
 
     struct split_state split; /* of all applied entries */
+    bool expects_split;       /* store_expect_split */
     uint64_t held_index;      /* of the split entry that the store holds (split.c); 0: none */
     uint32_t held_child;      /* of that split; `M split` may be deleted before the release */
     uint32_t clone_count;     /* the users that are jobs of store_import_clone */
@@ -188,6 +192,11 @@ struct store {
     bool sweep_pending;
     bool sweep_again; /* new G rows became durable after the current pass had begun */
     struct sweep sweep;
+    struct {
+        bool is_on;        /* The sweep deletes foreign rows, or frees their space. */
+        uint64_t begun_ms; /* of the last job for this; 0: its rest has begun */
+        uint64_t due_ms;
+    } foreign;
     bool values_pending;   /* blob files may have dead values */
     uint64_t values_at_ms; /* earliest time of the next slice that moves values */
     struct store_vacuum vacuum;

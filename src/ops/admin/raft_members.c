@@ -5,6 +5,7 @@
 
 #include "ops/admin/internal.h"
 #include "raft/group/members.h"
+#include "raft/group/remote.h"
 
 typedef unsigned long long ull;
 
@@ -76,6 +77,8 @@ static bool is_voter_of_all_shards(const struct cluster_state *cluster, const st
     bool is_us = wanted->node == cluster->identity->node_id;
     uint64_t store_id = is_us ? cluster->identity->store_id : wanted->store_id;
     REPLICAS_FOR_EACH(cluster->replicas, shard) {
+        if (shard_is_placed(cluster_shard(cluster, shard)))
+            continue; /* Its members come and go by themselves. */
         if (shard_awaits_first_rows(cluster_shard(cluster, shard)))
             continue; /* Otherwise each split would make all nodes unready. */
         const struct members *members = shard_members(cluster_shard(cluster, shard));
@@ -123,9 +126,9 @@ size_t raft_describe_members(const struct cluster_state *cluster,
     ASSERT(joining <= MEMBERS_MAX);
     for (const struct member *at = members->at; at < members->at + members->count; at++)
         out[count++] = describe_member(cluster, at, role_name_of(cluster, at));
-    for (uint32_t i = 0; i < left.count; i++)
+    for (uint32_t i = 0; i < left.count && count < MEMBER_STATES_MAX; i++)
         out[count++] = describe_member(cluster, &left.at[i], "leaving");
-    for (size_t i = 0; i < joining; i++) {
+    for (size_t i = 0; i < joining && count < MEMBER_STATES_MAX; i++) {
         const struct member *member = membership_joining_at(cluster->membership, i);
         if (members_find(members, member->node) == NULL)
             out[count++] = describe_member(cluster, member, "joining");

@@ -6,6 +6,8 @@
 #include "base/util/mem.h"
 #include "base/util/stable_array.h"
 #include "ops/archive/internal.h"
+#include "ops/archive/remote.h"
+#include "raft/rpc/sessions.h"
 
 /* ---- opening ---- */
 
@@ -21,11 +23,11 @@ static uint64_t find_file_size(struct disk *disk, const char *path)
     return size;
 }
 
-/* A file of another cluster is left from before a recovery. The first job deletes it. */
+/* A file of another cluster is left from before a recovery. The first job deletes it. A node may
+ * learn only later of a shard whose replica it has deleted. */
 static void add_found_file(struct archive *archive, const struct archive_file_id *id)
 {
-    if (id->cluster_id != archive->options.cluster_id ||
-        id->shard >= archive->options.replicas->shard_count) {
+    if (id->cluster_id != archive->options.cluster_id || id->shard >= SHARD_SET_MAX) {
         archive_append_path(&archive->writer.write.obsolete, archive->dir, id);
         return;
     }
@@ -33,6 +35,7 @@ static void add_found_file(struct archive *archive, const struct archive_file_id
     archive_append_path(&path, archive->dir, id);
     uint64_t size = find_file_size(archive->options.disk, (const char *)path.data);
     archive_files_append(&archive->shards[id->shard].files, (struct archive_file){*id, size});
+    archive->found_count = id->shard >= archive->found_count ? id->shard + 1 : archive->found_count;
     buf_free(&path);
 }
 
@@ -71,6 +74,7 @@ struct archive *archive_open(const struct archive_options *options)
         archive_add_shard(archive, id);
     if (!options->is_memory_only)
         list_files(archive);
+    archive->sessions = served_readers_open(archive);
     archive_open_demand(archive);
     return archive;
 }
@@ -78,6 +82,8 @@ struct archive *archive_open(const struct archive_options *options)
 void archive_add_shard(struct archive *archive, uint32_t shard)
 {
     archive->shards[shard].shard = replicas_get(archive->options.replicas, shard);
+    if (archive->shards[0].is_on)
+        archive_turn_on(&archive->shards[shard]); /* Otherwise its files would be deleted. */
 }
 
 void archive_close(struct archive *archive)
@@ -85,11 +91,13 @@ void archive_close(struct archive *archive)
     if (archive == NULL)
         return;
     archive_free_parked_streams(archive, UINT64_MAX);
+    rpc_sessions_free(archive->sessions);
     archive_free_orphaned_readers(archive);
     archive_release_entries(&archive->writer.write.entries, 0);
     buf_free(&archive->writer.write.entries);
     buf_free(&archive->writer.write.obsolete);
-    REPLICAS_FOR_EACH(archive->options.replicas, id)
+    for (uint32_t id = 0; id < archive->options.replicas->shard_count || id < archive->found_count;
+         id++)
         archive_files_free(&archive->shards[id].files);
     mem_free(archive->dir);
     stable_array_free(archive->shards);
@@ -98,7 +106,7 @@ void archive_close(struct archive *archive)
 
 uint64_t archive_progress(const struct archive *archive)
 {
-    return archive->progress;
+    return archive->progress + rpc_sessions_progress(archive->sessions);
 }
 
 /* ---- metrics ---- */
@@ -164,4 +172,12 @@ void archive_add_metrics(struct archive *archive, struct metrics *metrics)
     static const struct metric_table table = {
         .section = SECTION_PERSISTENCE, .rows = rows, .collect = collect};
     metrics_add(metrics, &table, archive);
+}
+
+void archive_continue(struct archive *archive, struct archive_space space)
+{
+    enum { PARKED_MAX_US = 10 * 1000 * 1000 };
+    uint64_t now_us = archive->options.now->boot_us;
+    archive_free_parked_streams(archive, now_us > PARKED_MAX_US ? now_us - PARKED_MAX_US : 0);
+    archive_continue_writing(archive, space);
 }

@@ -18,6 +18,9 @@ struct archive_shard {
     struct shard *shard;
     struct archive_files files;
     struct archive_seen seen;
+    /* The wall time since which this process lacks the replica; 0: it has it. The last file then
+     * ends before this time, and may expire. */
+    uint64_t left_us;
     bool is_on;
     /* The other fields are valid while is_on (writer.c). */
     uint64_t synced_index; /* the next entry to write follows this one */
@@ -71,7 +74,10 @@ struct archive {
     struct list orphans; /* readers that were freed while a helper thread uses them */
     struct list parked;  /* streams (archive_stream_park), the oldest first */
     size_t parked_count;
+    struct rpc_sessions *sessions; /* remote.h */
+    uint64_t remote_due_us; /* A remote reader continues at this time since boot; 0: none waits. */
     struct archive_shard *shards;
+    uint32_t found_count; /* No later shard had files at the start. */
 };
 
 /* ---- demand.c ---- */
@@ -84,6 +90,9 @@ bool archive_entry_has_changes(const struct entry *entry);
 /* ---- reader.c ---- */
 struct archive_reader;
 bool archive_reader_is_in_files(const struct archive_reader *reader);
+/* After ARCHIVE_END: returns a time up to which the shard has no further entry. */
+uint64_t archive_reader_watermark_us(const struct archive_reader *reader);
+void archive_reader_forget_end(struct archive_reader *reader); /* see remote_reader_forget_end */
 size_t archive_reader_loaded_size(const struct archive_reader *reader); /* bytes, at most */
 void archive_free_orphaned_readers(struct archive *archive);
 
@@ -93,6 +102,7 @@ void archive_free_orphaned_readers(struct archive *archive);
 void archive_free_parked_streams(struct archive *archive, uint64_t before_us);
 
 /* ---- writer.c ---- */
+void archive_continue_writing(struct archive *archive, struct archive_space space);
 void archive_turn_on(struct archive_shard *as);
 void archive_turn_off(struct archive_shard *as);
 /* Returns whether the log is compacted without regard to the archive, because its disk fails. */

@@ -17,6 +17,7 @@
 #include "ops/archive/internal.h"
 #include "ops/cut/watermarks.h"
 #include "raft/group/active_set.h"
+#include "raft/group/remote.h"
 
 enum {
     JOB_SIZE = 4 << 20, /* a job is due with so many bytes, and takes no further entry then */
@@ -29,7 +30,6 @@ enum {
     FILE_SHARE = 8,
     STALL_US = 5 * 1000 * 1000,
     STALL_BYTES_PER_US = 10, /* a large job may take longer than STALL_US, at 10 MB/s */
-    PARKED_MAX_US = 10 * 1000 * 1000,
     RETRY_US = 250 * 1000,
     MEASURE_US = 200 * 1000, /* after this time, a shortage includes the effect of a deletion */
 };
@@ -142,7 +142,9 @@ static void end_job(struct job *job)
 /* Returns a time that no entry of the shard's oldest file exceeds. */
 static uint64_t oldest_file_end_us(const struct archive_shard *as)
 {
-    return as->files.count > 1 ? as->files.at[1].id.after_us : as->synced_us;
+    if (as->files.count > 1)
+        return as->files.at[1].id.after_us;
+    return as->left_us > as->synced_us ? as->left_us : as->synced_us;
 }
 
 static struct archive_shard *find_oldest_file(struct archive *archive)
@@ -170,7 +172,8 @@ static bool is_oldest_file_expired(const struct archive *archive, const struct a
 {
     if (!as->is_on)
         return as->files.count > 0;
-    if (as->files.count <= 1 || archive->demand.has_grace || !archive->demand.known.has_caught_up)
+    if (as->files.count <= (as->left_us == 0 ? 1U : 0U) || archive->demand.has_grace ||
+        !archive->demand.known.has_caught_up)
         return false;
     uint64_t expiry_us = oldest_file_end_us(as) + archive->keep_us;
     return expiry_us < archive->options.now->wall_us &&
@@ -184,6 +187,10 @@ static uint64_t drop_expired_files(struct archive *archive)
     int count = 0;
     REPLICAS_FOR_EACH(archive->options.replicas, id) {
         struct archive_shard *as = &archive->shards[id];
+        if (!shard_is_remote(as->shard) || !shard_has_lost_rows(as->shard))
+            as->left_us = 0;
+        else if (as->left_us == 0)
+            as->left_us = archive->options.now->wall_us;
         for (; count < JOB_DELETES_MAX && is_oldest_file_expired(archive, as); count++)
             drop_oldest_file(archive, as);
         size += as->files.size;
@@ -233,6 +240,8 @@ static void skip_gap(struct archive *archive, uint32_t id)
         as->synced_us = shard_log_start_time_us(as->shard);
     if (start > as->synced_index && shard_log_start_time_us(as->shard) == 0)
         begin_at_log_start(as); /* The child of a split has no earlier entries. */
+    if (start > as->synced_index && shard_is_placed(as->shard))
+        begin_at_log_start(as); /* The replica has arrived, and readers ask its earlier nodes. */
     if (start <= as->synced_index)
         return;
     archive->counters.gaps++;
@@ -255,7 +264,8 @@ static bool is_write_due(struct archive *archive, uint32_t id)
     uint64_t last = last_writable_index(as);
     if (last <= as->synced_index)
         return false;
-    return as->failing_since_us != 0 || shard_flushed_index(as->shard) > as->synced_index ||
+    return as->failing_since_us != 0 || shard_is_remote(as->shard) ||
+           shard_flushed_index(as->shard) > as->synced_index ||
            shard_log_bytes_above(as->shard, as->synced_index) -
                    shard_log_bytes_above(as->shard, last) >=
                JOB_SIZE;
@@ -341,14 +351,20 @@ static bool may_have_job(const struct archive *archive)
     return archive->writer.write.obsolete.size > 0;
 }
 
-void archive_continue(struct archive *archive, struct archive_space space)
+void archive_continue_writing(struct archive *archive, struct archive_space space)
 {
     uint64_t now_us = archive->options.now->boot_us;
-    archive_free_parked_streams(archive, now_us - min_of(now_us, PARKED_MAX_US));
     if (!archive->writer.is_busy && now_us >= archive->writer.retry_us && may_have_job(archive))
         submit_due_job(archive, space);
     ACTIVE_SET_FOR_EACH(archive->options.replicas, id) {
         if (archive->shards[id].is_on)
             update_kept_log(archive, &archive->shards[id]);
     }
+}
+
+bool archive_lacks_entries(const struct archive *archive, uint32_t shard)
+{
+    const struct archive_shard *as = &archive->shards[shard];
+    return as->is_on && !shard_has_lost_rows(as->shard) && !archive_is_failing(archive, as) &&
+           as->synced_index < shard_applied_index(as->shard);
 }

@@ -15,6 +15,7 @@
 #include "ops/import/relay.h"
 #include "ops/import/replay.h"
 #include "ops/import/replicaof.h"
+#include "raft/group/remote.h"
 #include "raft/membership/membership.h"
 #include "server/request/requests.h"
 #include "server/resp/tls_settings.h"
@@ -253,7 +254,8 @@ static bool may_replace_data(struct upstream *upstream)
         return true;
     for (uint32_t id = 0; id < cluster->replicas->shard_count; id++) {
         const struct shard *shard = cluster_shard(cluster, id);
-        if (!shard_may_execute(shard) && !shard_is_readable(shard))
+        if (!shard_may_execute(shard) && !shard_is_readable(shard) &&
+            !(shard_is_remote(shard) && shard_announcer(shard) != 0))
             return false;
         const struct exec_shard *es = &cluster->exec->shards[id];
         for (int database = loan_shard_next_database(es, 0); database < DATABASE_MAX;

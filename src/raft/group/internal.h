@@ -50,6 +50,16 @@ struct shard_catch_up {
     uint64_t leader_commit;
 };
 
+/* The last announcement of another node (remote.c). */
+struct shard_announced {
+    uint64_t leader; /* 0: that node no longer leads, or there is no link to it */
+    uint64_t last_leader, term;
+    struct store_meta position; /* points to the next two buffers */
+    struct buf encoded_members, lineage;
+    struct members members;
+    bool lacks_this_node;
+};
+
 struct shard {
     uint32_t id;
     uint64_t node_id, store_id;
@@ -65,8 +75,8 @@ struct shard {
     uint64_t reads_confirmed; /* the newest heartbeat round that a quorum has answered */
     struct members members;   /* the newest configuration in the log, with addresses */
     uint64_t members_version;
-    struct members first_members; /* the members at the start, or when the rows were lost */
-    uint64_t tail_max;            /* see struct shard_options */
+    struct buf first_members; /* encoded; at the start, or when the rows were lost */
+    uint64_t tail_max;        /* see struct shard_options */
     uint64_t apply_backlog_max;
     uint64_t
         lowered_at; /* the applied index when this limit was lowered; see shard_backlog_start */
@@ -87,6 +97,7 @@ struct shard {
 
     uint64_t reset_batch;     /* the WAL batch in which a snapshot replaced the log */
     uint64_t members_applied; /* the last MEMBERS entry that was applied since the start */
+    bool is_child;            /* of a split */
     bool is_not_electable;    /* this node must not campaign for leadership */
     bool is_frozen;           /* a snapshot is being published (shard_set_frozen) */
     uint64_t refused_entries; /* append messages that were dropped: malformed, or the log is full */
@@ -105,6 +116,7 @@ struct shard {
     } own_split;        /* the last split entry that this node has proposed (split.h) */
     bool has_lost_rows; /* nothing is applied until a snapshot brings new rows */
     struct shard_recovery recovery;
+    struct shard_announced *announced; /* NULL: the cluster does not place its shards */
 };
 
 /* ---- shard.c ---- */
@@ -134,6 +146,17 @@ static inline bool shard_has_proposed_split(const struct shard *shard)
     return shard->own_split.term != 0 && shard->own_split.term == shard->lead_term;
 }
 
+/* ---- remote.c ---- */
+
+void shard_free_announcement(struct shard *shard);
+bool shard_is_excluded(const struct shard *shard); /* see remote.h */
+
+/* True if the shard has no rows here, and the last announcement does not list this node. */
+static inline bool shard_is_elsewhere(const struct shard *shard)
+{
+    return shard->has_lost_rows && shard->announced != NULL && shard->announced->lacks_this_node;
+}
+
 /* ---- open.c ---- */
 void shard_set_start_reason(struct shard *shard, struct bytes why);
 
@@ -156,6 +179,8 @@ bool shard_contradicts_stamp(const struct shard *shard, uint64_t index, uint64_t
 /* Reads the newest configuration from the log again. Call this after the log has grown or entries
  * were removed. */
 void shard_reload_members(struct shard *shard);
+
+void shard_set_first_members(struct shard *shard, const struct members *members);
 
 /* Converts a member list into a configuration for the Raft core of this node. */
 struct raft_membership shard_membership_of(const struct shard *shard, const struct members *members,

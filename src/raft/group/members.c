@@ -4,6 +4,7 @@
 
 #include "base/util/mutants.h"
 #include "raft/group/internal.h"
+#include "raft/group/remote.h"
 
 _Static_assert(MEMBERS_MAX == (int)RAFT_MEMBERS_MAX, "one limit");
 
@@ -47,20 +48,27 @@ static struct bytes find_newest_members(const struct shard *shard, uint64_t inde
     return store_applied(shard->fsm.store).members;
 }
 
+void shard_set_first_members(struct shard *shard, const struct members *members)
+{
+    buf_clear(&shard->first_members);
+    members_append(&shard->first_members, members);
+}
+
 void shard_reload_members(struct shard *shard)
 {
     struct bytes newest = find_newest_members(shard, raft_last_index(shard->raft));
+    if (newest.size == 0 && shard_has_lost_rows(shard))
+        newest = buf_bytes(&shard->first_members);
     bool is_good = members_decode(newest, &shard->members);
     ASSERT(is_good); /* the members were checked when they were stored */
-    if (newest.size == 0 && shard_has_lost_rows(shard))
-        shard->members = shard->first_members;
     ASSERT(shard->members.count == raft_membership(shard->raft)->members.count);
     shard->members_version++;
 }
 
 const struct members *shard_members(const struct shard *shard)
 {
-    return &shard->members;
+    bool is_announced = shard_is_remote(shard) && shard->announced->term != 0;
+    return is_announced ? &shard->announced->members : &shard->members;
 }
 
 uint64_t shard_members_version(const struct shard *shard)
@@ -120,6 +128,8 @@ enum raft_err shard_change_members(struct shard *shard, uint64_t boot_us, struct
 bool shard_members_are_committed(const struct shard *shard)
 {
     uint64_t commit = raft_commit_index(shard->raft);
+    if (shard_is_remote(shard))
+        return shard->announced->leader != 0;
     return raft_leader(shard->raft) != 0 && !shard->has_lost_rows && shard->members.count > 0 &&
            raft_membership(shard->raft)->index <= commit &&
            raft_applied_index(shard->raft) == commit;

@@ -308,7 +308,7 @@ static bool start_shard(struct shard *shard, const struct shard_options *options
         shard_set_start_reason(shard, buf_bytes(error));
     shard->raft = new_raft(shard, options, &group, applied, &members, fit == FIT_ROWS_LOST);
     ASSERT(raft_last_index(shard->raft) == entry_log_last(&shard->log));
-    shard->first_members = members;
+    shard_set_first_members(shard, &members);
     shard_reload_members(shard);
     shard->pending = mem_zero(MARKS_START * sizeof(*shard->pending));
     shard->pending_mask = MARKS_START - 1;
@@ -341,6 +341,7 @@ struct shard *shard_open_rows(const struct shard_options *options, struct buf *e
     shard->id = options->id;
     shard->node_id = options->node_id;
     shard->store_id = options->store_id;
+    shard->is_child = options->is_child;
     shard->wal = options->wal;
     shard->tail_max = options->tail_max;
     shard->compaction.archived_index = UINT64_MAX;
@@ -393,6 +394,8 @@ void shard_close(struct shard *shard)
     entry_log_fini(&shard->log);
     entry_log_fini(&shard->replaced);
     raft_free(shard->raft);
+    shard_free_announcement(shard);
+    buf_free(&shard->first_members);
     mem_free(shard->pending);
     buf_free(&shard->recovery.reason);
     mem_free(shard);

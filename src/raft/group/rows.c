@@ -134,7 +134,7 @@ bool shard_has_lost_rows(const struct shard *shard)
 
 bool shard_awaits_first_rows(const struct shard *shard)
 {
-    return shard->id > 0 && shard->has_lost_rows && shard->members.count == 0;
+    return shard->is_child && shard->has_lost_rows && shard_log_start(shard) == 0;
 }
 
 bool shard_has_other_voters(const struct shard *shard)
@@ -155,7 +155,7 @@ static bool discard_rows(struct shard *shard)
     ASSERT(is_good && !shard->has_lost_rows); /* the members were checked when they were stored */
     if (!store_give_up_rows(shard->fsm.store))
         return false;
-    shard->first_members = members;
+    shard_set_first_members(shard, &members);
     shard->has_lost_rows = true;
     shard->catch_up.has_caught_up = false;
     shard->catch_up.leader_term = 0;

@@ -6,6 +6,7 @@
 #include "base/util/mutants.h"
 #include "base/util/steps.h"
 #include "raft/group/internal.h"
+#include "raft/group/remote.h"
 
 uint64_t shard_own_node_id(const struct shard *shard)
 {
@@ -40,7 +41,10 @@ uint64_t shard_deadline_us(const struct shard *shard)
     if (shard->is_frozen)
         return UINT64_MAX; /* the end of the import job will wake the event loop */
     bool is_now = raft_has_output(shard->raft) || must_end_term_for_split(shard);
-    return is_now ? 0 : raft_deadline(shard->raft);
+    if (is_now)
+        return 0;
+    /* A node that is no member does not campaign, so the periodic scan suffices for its timer. */
+    return shard_is_elsewhere(shard) ? UINT64_MAX : raft_deadline(shard->raft);
 }
 
 /* ---- storing ---- */
@@ -449,8 +453,18 @@ uint64_t shard_log_start_time_us(const struct shard *shard)
     struct store_meta applied = store_applied(shard->fsm.store);
     if (applied.is_clone && applied.installed_index == shard_log_start(shard))
         return 0; /* The earlier entries are those of the parent. */
-    return shard_log_start(shard) == shard_applied_index(shard) ? applied.stamp_us
-                                                                : shard->log.base_us;
+    if (shard_log_start(shard) == shard_applied_index(shard))
+        return applied.stamp_us;
+    if (shard->log.base_us != 0 || shard->log.base_stamp_us != 0)
+        return shard->log.base_us;
+    /* The node has started without rows, and has kept its log when it received them. */
+    for (uint64_t index = shard->log.base + 1;
+         index <= shard->log.last && index <= applied.applied_index; index++) {
+        const struct entry *entry = entry_log_at(&shard->log, index);
+        if (entry->kind == ENTRY_ROWS && entry_stamp_us(entry) > 0)
+            return shard->log.base == 0 ? 0 : entry_stamp_us(entry) - 1;
+    }
+    return applied.stamp_us;
 }
 
 struct entry *shard_applied_entry(const struct shard *shard, uint64_t index)
@@ -556,7 +570,8 @@ uint64_t shard_log_time_us(struct shard *shard, uint64_t boot_us)
 
 uint64_t shard_watermark_us(const struct shard *shard)
 {
-    return store_applied(shard->fsm.store).stamp_us;
+    return shard_is_remote(shard) ? shard->announced->position.stamp_us
+                                  : store_applied(shard->fsm.store).stamp_us;
 }
 
 bool shard_has_proposed_time(const struct shard *shard, uint64_t time_us)

@@ -1,6 +1,7 @@
 #include "raft/group/split.h"
 
 #include "raft/group/internal.h"
+#include "raft/group/remote.h"
 
 struct bytes shard_slot_table(const struct shard *shard)
 {
@@ -27,6 +28,27 @@ bool shard_holds_split(const struct shard *shard)
 bool shard_is_flushed_or_held(const struct shard *shard)
 {
     return fsm_is_flushed_or_held(&shard->fsm);
+}
+
+void shard_expect_split(struct shard *shard, bool is_expected)
+{
+    store_expect_split(shard->fsm.store, is_expected);
+    shard_request_turn(shard);
+}
+
+bool shard_split_needs_flush(const struct shard *shard)
+{
+    return store_split_needs_flush(shard->fsm.store);
+}
+
+bool shard_can_split_quickly(const struct shard *shard)
+{
+    return store_can_split_quickly(shard->fsm.store);
+}
+
+bool shard_sweeps_foreign_rows(const struct shard *shard)
+{
+    return store_sweeps_foreign_rows(shard->fsm.store);
 }
 
 bool shard_can_clone(const struct shard *shard)
@@ -78,7 +100,15 @@ bool shard_awaits_clone(const struct replicas *replicas, uint32_t id)
 
 bool shard_needs_rows_of_others(const struct replicas *replicas, uint32_t id)
 {
-    return shard_has_lost_rows(replicas_get(replicas, id)) && !shard_awaits_clone(replicas, id);
+    const struct shard *shard = replicas_get(replicas, id);
+    return shard_has_lost_rows(shard) && !shard_is_remote(shard) &&
+           !shard_awaits_clone(replicas, id);
+}
+
+bool shard_should_have_rows(const struct shard *shard)
+{
+    return shard->id == 0 || !shard_has_lost_rows(shard) ||
+           (shard_has_own_member(shard) && !shard_awaits_first_rows(shard));
 }
 
 bool shard_store_term(struct shard *shard, uint64_t term)

@@ -22,6 +22,12 @@ MUST_USE bool shard_pending_split(const struct shard *shard, struct pending_spli
 
 /* ---- the parent; see store_holds_split, store_can_clone and store_release_split ---- */
 
+/* See store_expect_split. */
+void shard_expect_split(struct shard *shard, bool is_expected);
+bool shard_split_needs_flush(const struct shard *shard);
+bool shard_can_split_quickly(const struct shard *shard);
+bool shard_sweeps_foreign_rows(const struct shard *shard);
+
 bool shard_holds_split(const struct shard *shard);
 bool shard_is_flushed_or_held(const struct shard *shard); /* fsm_is_flushed_or_held */
 bool shard_can_clone(const struct shard *shard);
@@ -37,10 +43,14 @@ MUST_USE bool shard_must_clone_first(struct shard *shard, uint64_t index, uint64
 /* Returns the child for which the parent holds its flushes. NULL: there is none, or not yet. */
 struct shard *shard_find_child(const struct replicas *replicas, const struct shard *parent);
 
-/* For a replica without rows, exactly one of these is true: the local parent will give it a clone,
- * or it needs a snapshot from another node. O(replicas) if it has no rows. */
+/* For a replica without rows: the local parent will give it a clone, or its readers need a snapshot
+ * from another node, because it is not remote. O(replicas) if it has no rows. */
 bool shard_awaits_clone(const struct replicas *replicas, uint32_t id);
 bool shard_needs_rows_of_others(const struct replicas *replicas, uint32_t id);
+
+/* False if the rows are absent because the shard awaits its first ones, or is on other nodes.
+ * Unlike shard_is_remote, it also works before the catalog is read. */
+bool shard_should_have_rows(const struct shard *shard);
 
 /* Lets the shard enter the term if its own is lower. Returns whether its term is durable. */
 MUST_USE bool shard_store_term(struct shard *shard, uint64_t term);

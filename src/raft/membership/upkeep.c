@@ -10,6 +10,7 @@ typedef unsigned long long ull;
 
 enum {
     STEP_US = 200000,
+    MOVE_STEP_US = 25000, /* The next move to a node waits for the promotion of this one. */
     BALANCE_US = 1000000,
     /* A member is removed from another shard only after it has been missing in shard 0 for this
      * long, because this node's copy of shard 0 may be out of date for a moment. */
@@ -42,7 +43,7 @@ static void add_joining_node(struct membership *membership)
             continue;
         }
         joining->member.is_voter = false;
-        if (joining->is_formed &&
+        if (joining->is_formed && !membership->placement.delays_new_nodes &&
             membership_propose_change(membership, 0, RAFT_ADD_LEARNER, &joining->member))
             return;
     }
@@ -87,11 +88,13 @@ static void drop_ended_remove_requests(struct membership *membership)
 static void remove_leaving_node(struct membership *membership)
 {
     const struct members *members = membership_first_shard_members(membership);
-    if (membership_exceeds_node_max(membership, membership->self.node))
+    if (membership_must_leave(membership, membership->self.node))
         return; /* The nodes that should remain may not exist. */
     for (uint32_t i = members->count; i-- > 0;) {
         struct member member = members->at[i]; /* copied, because a change replaces the list */
-        if (!membership_is_leaving(membership, member.node))
+        if (!membership_is_leaving(membership, member.node) ||
+            (membership->placement.is_on &&
+             membership_may_vote_in_other_shard(membership, member.node)))
             continue;
         if (member.is_voter && membership_propose_change(membership, 0, RAFT_DEMOTE, &member)) {
             /* The node may stop from now on, even if the node-max-file changes again. */
@@ -131,24 +134,6 @@ static bool update_member(struct membership *membership, uint32_t id)
            membership_propose_change(membership, id, change.kind, &change.member);
 }
 
-/* Demotes or removes a member of another shard. If the member is this node, this node transfers its
- * leadership, and the new leader makes the change. */
-static bool remove_or_demote(struct membership *membership, uint32_t id,
-                             const struct plan_change *change)
-{
-    ASSERT(change->kind == RAFT_DEMOTE || change->kind == RAFT_REMOVE);
-    if (change->member.node != membership->options.identity->node_id)
-        return membership_propose_change(membership, id, change->kind, &change->member);
-    uint64_t successor = shard_transfer_leadership_now(
-        replicas_get(membership->options.replicas, id), membership->now_us, 0);
-    if (successor != 0)
-        log_write(membership->options.log, LOG_LEVEL_NOTICE,
-                  "Shard %u: transferring leadership to node %llu because this node is being "
-                  "removed",
-                  id, (ull)successor);
-    return successor != 0;
-}
-
 /* Removes or demotes a member that shard 0 does not have or has only as a learner. Waits SURPLUS_US
  * first: if shard 0 has the member by then, only this node's copy of shard 0 was out of date. */
 static void remove_surplus_member(struct membership *membership, uint32_t id)
@@ -166,7 +151,7 @@ static void remove_surplus_member(struct membership *membership, uint32_t id)
     ASSERT(membership->now_us >= upkeep->surplus_since_us);
     bool is_certain = membership_exceeds_node_max(membership, change.member.node) ||
                       membership->now_us - upkeep->surplus_since_us > SURPLUS_US;
-    if (is_certain && remove_or_demote(membership, id, &change))
+    if (is_certain && membership_remove_or_demote(membership, id, &change))
         upkeep->surplus_since_us = 0;
 }
 
@@ -201,7 +186,10 @@ static void propose_changes(struct membership *membership)
     REPLICAS_FOR_EACH(options->replicas, id) {
         if (!shard_may_execute(replicas_get(options->replicas, id)))
             continue;
-        if (id > 0) {
+        if (id > 0 && membership->placement.is_on) {
+            if (!update_member(membership, id))
+                moves_step(membership, id);
+        } else if (id > 0) {
             match_members_to_first_shard(membership, id);
         } else if (!scaling_hand_over_if_leaving(membership)) {
             drop_ended_remove_requests(membership);
@@ -227,7 +215,8 @@ void membership_step(struct membership *membership, uint64_t boot_us)
     ASSERT(boot_us >= membership->now_us);
     membership->now_us = boot_us;
     scaling_note_own_membership(membership);
-    if (boot_us - membership->stepped_us >= STEP_US) {
+    if (boot_us - membership->stepped_us >= (membership->awaits_learner ? MOVE_STEP_US : STEP_US)) {
+        membership->awaits_learner = false;
         membership->stepped_us = boot_us;
         scaling_update_own_state(membership);
         rejoin_report_missing_log(membership);

@@ -12,7 +12,7 @@
 #include "base/util/buf.h"
 #include "base/util/log.h"
 
-enum { RPC_NODES_MAX = 32 }; /* maximum number of linked nodes */
+enum { RPC_NODES_MAX = 96 }; /* maximum number of linked nodes */
 
 /* The numbers are part of the format. base/net/PEER.md describes each request and its answer. */
 enum rpc_kind {
@@ -32,6 +32,10 @@ enum rpc_kind {
     RPC_TXN = 17,       /* exec/txn/wire.h */
     RPC_CONTACT = 20,   /* raft/health/broken_link.c */
     RPC_SPACE = 21,     /* raft/health/voter_space.c */
+    RPC_DIRECTORY = 22, /* ops/placement/directory.h */
+    RPC_MOVE = 23,      /* ops/placement/placement.c */
+    RPC_VIEW = 24,      /* ops/cut/served_views.h */
+    RPC_LOG = 25,       /* ops/archive/served_readers.c */
 };
 
 /* Identifies a request. Its answer has the same id. */

@@ -9,6 +9,7 @@
 #include "base/codec/rows.h"
 #include "base/util/mutants.h"
 #include "base/util/steps.h"
+#include "raft/group/remote.h"
 #include "raft/group/split.h"
 #include "raft/snapshot/internal.h"
 
@@ -29,6 +30,14 @@ void receiving_free(struct receiving *receiving)
     buf_free(&receiving->meta_rows);
     buf_free(&receiving->import.error);
     *receiving = (struct receiving){0};
+}
+
+void receiving_copy_position(struct receiving *receiving)
+{
+    buf_append(&receiving->members, receiving->meta.members);
+    receiving->meta.members = buf_bytes(&receiving->members);
+    buf_append(&receiving->lineage, receiving->meta.lineage);
+    receiving->meta.lineage = buf_bytes(&receiving->lineage);
 }
 
 /* ---- the stream ---- */
@@ -52,10 +61,9 @@ static bool decode_first_message(struct bytes payload, struct receiving *receivi
         !lineage_is_valid(lineage) || !members_decode(fields.rest, &members) ||
         !members_have_voter(&members)) /* the Raft core asserts this, so it is checked here (L11) */
         return false;
-    buf_append(&receiving->members, fields.rest);
-    receiving->meta.members = buf_bytes(&receiving->members);
-    buf_append(&receiving->lineage, lineage);
-    receiving->meta.lineage = buf_bytes(&receiving->lineage);
+    receiving->meta.members = fields.rest;
+    receiving->meta.lineage = lineage;
+    receiving_copy_position(receiving);
     return true;
 }
 
@@ -256,6 +264,19 @@ static void process_received_rows(struct snapshots *snapshots, uint32_t id,
 
 /* ---- the switch ---- */
 
+static void discard_rows(struct snapshots *snapshots, uint32_t id, struct receiving *receiving)
+{
+    struct shard *shard = shard_at(snapshots, id);
+    shard_adopt_nothing(shard, &receiving->import, &receiving->meta);
+    snapshots->options.installed(snapshots->options.context, id, receiving->meta.applied_index,
+                                 bytes_of(NULL, 0));
+    shard_set_frozen(shard, false);
+    receiving->state = RECEIVING_SETTLING;
+    log_write(snapshots->options.log, LOG_LEVEL_NOTICE,
+              "Shard %u: deleting the replica, because this node is not a member as of index %llu",
+              id, (unsigned long long)receiving->meta.applied_index);
+}
+
 /* Switches the shard to the new rows. The store and the Raft core must both accept the snapshot. So
  * this function checks the store first, and then changes the Raft core in the same turn. */
 static void switch_to_new_rows(struct snapshots *snapshots, uint32_t id,
@@ -265,6 +286,10 @@ static void switch_to_new_rows(struct snapshots *snapshots, uint32_t id,
     ASSERT(receiving->state == RECEIVING_PUBLISHED && shard_is_frozen(shard));
     if (!shard_import_is_adoptable(shard, &receiving->import))
         return;
+    if (receiving->is_removal) {
+        discard_rows(snapshots, id, receiving);
+        return;
+    }
     if (!shard_report_snapshot_installed(shard, &receiving->meta)) {
         shard_set_frozen(shard, false);
         abort_receiving(snapshots, id, receiving,

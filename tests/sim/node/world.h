@@ -8,6 +8,8 @@
 
 #define WORLD_DIR "/data"
 
+enum { CLUSTER_NODES_MAX = 6 }; /* machines in a run with faults (cluster.h) */
+
 /* The options of a run, drawn once for each seed. Rates are per million turns, and many are 0
  * (swarm testing). */
 struct world_options {
@@ -32,6 +34,7 @@ struct world_options {
     uint64_t clock_jump_us_max; /* largest jump, forwards or backwards */
     uint64_t log_tail;
     uint64_t flush_bytes;
+    uint32_t planned_shards_max; /* see struct node_options */
     bool reads_need_quorum;
 };
 

@@ -1,0 +1,393 @@
+"""After RAFT GROW, a cluster splits its shards, and places three replicas of each on its nodes."""
+
+import concurrent.futures
+import contextlib
+import os
+import pathlib
+import random
+import re
+import shutil
+
+import pytest
+
+from admin import admin, admin_json, killed_at, url
+from all_types import Writing, same_data
+from cluster import Cluster
+from growth import (SECONDS, check, check_counts, check_invalidations, fill, holders, read_changes,
+                    wait_until_placed, working)
+from observing import wait_for_finding
+from quoin import Server, same, shard_of, wait_for
+from references import newest
+from replica import catch_up, follow, wait_for_link
+from resp import Error
+from sqs import SqsCluster
+
+
+def grow(cluster):
+    same(cluster.on_leader("RAFT", "GROW"), b"OK")
+    wait_until_placed(cluster)
+
+
+def remove(cluster, number):
+    same(cluster.client(1)("RAFT", "REMOVE", number), b"OK")
+    wait_for(lambda: number not in cluster.members(1), SECONDS, f"the removal of node {number}")
+    cluster.stop(number)
+    wait_until_placed(cluster)
+
+
+def shards_on_disk(server):
+    return {int(path.parent.name[6:]) for path in pathlib.Path(server.data).glob("shard-*/gen-*")}
+
+
+@contextlib.contextmanager
+def with_empty_node(kind=Cluster, **directives):
+    """Node 4 has only shard 0."""
+    with kind(4, start=False, **directives) as cluster:
+        cluster[4].directives["holds-shards"] = "no"
+        cluster.start_all()
+        yield cluster
+
+
+@pytest.mark.first
+def test_a_new_node_gets_its_share_and_a_removed_one_is_drained_while_clients_notice_nothing():
+    with Cluster(3, count=4) as cluster:
+        fill(cluster.client(1))
+        grow(cluster)
+        check(cluster.client(2))
+        with working([cluster.client(1), cluster.client(3)]) as wait_for_progress:
+            cluster.add(4, [1, 2, 3])
+            wait_until_placed(cluster)
+            placed = holders(cluster)
+            same(len(placed), 1 + 4 * 4)
+            for number in (1, 2, 3, 4):
+                own = {shard for shard, nodes in enumerate(placed) if number in nodes}
+                same(len(own), 1 + 12)
+                wait_for(lambda: shards_on_disk(cluster[number]) == own, what="the deletions")
+            status = admin("status", "-u", url(cluster[1])).stdout
+            same([set(map(int, re.findall(r"\d+", nodes))) for nodes in
+                  re.findall(r"shard \d+ is on nodes (.*)", status)], placed[1:])
+            with working([cluster.client(4)], name="new") as wait_for_new_node:
+                remove(cluster, 2)
+                wait_for_new_node()
+            wait_for_progress()
+        same(holders(cluster), [{1, 3, 4}] * 17)
+        check_counts(cluster.client(4))
+
+
+def test_a_node_without_shards_serves_queues_backups_replicas_and_caches_while_they_move():
+    with contextlib.ExitStack() as stack:
+        cluster = stack.enter_context(with_empty_node(SqsCluster, paged_value_min="16kb"))
+        redis = stack.enter_context(newest().server())
+        pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor(1))
+        dest = os.path.join(cluster.directory, "backup")
+        client, sqs = cluster.client(4), cluster.sqs(4)
+        same(client("SADD", "paged", *range(10 ** 9, 10 ** 9 + 50000), "x"), 50001)
+        same(client("SET", "large", os.urandom(3 << 20)), b"OK")
+        grow(cluster)
+        wait_for(lambda: shards_on_disk(cluster[4]) == {0}, what="the deletions")
+        queue = sqs("CreateQueue", QueueName="queue")["QueueUrl"]
+        cache, cached = cluster.client(4), [b"cached:%d" % at for at in range(32)]
+        cache.pipeline(("HELLO", 3), ("CLIENT", "TRACKING", "ON"), ("MGET", *cached))
+        follow(redis, cluster.port(4))
+        wait_for_link(redis)
+        admin("backup", "-u", url(cluster[4]), dest, code=0)
+        position, _ = client("CHANGES", "NOW")
+        live = pool.submit(read_changes, cluster.client(4), position, b"last")
+        with Writing(lambda: [cluster.port(number) for number in (1, 2, 3, 4)]) as writing:
+            # All replicas of node 1 move to node 4, and back.
+            for at, (giver, taker) in enumerate([(1, 4), (4, 1)]):
+                same(cluster.client(taker)("CONFIG", "SET", "holds-shards", "yes"), b"OK")
+                same(cluster.client(giver)("CONFIG", "SET", "holds-shards", "no"), b"OK")
+                sqs("SendMessage", QueueUrl=queue, MessageBody=str(at))
+                wait_for(lambda: check_invalidations(cache, client, cached) or
+                         shards_on_disk(cluster[giver]) == {0}, SECONDS, "the moves")
+                writing.wait_for_more(30)
+        same(client("SET", "last", "v"), b"OK")
+        same(sorted(message["Body"] for message in
+                    sqs("ReceiveMessage", QueueUrl=queue, MaxNumberOfMessages=10)["Messages"]),
+             ["0", "1"])
+        # Node 1 has had neither the first entries nor the last ones in its own log.
+        for number in (1, 2):
+            assert read_changes(cluster.client(number), position, b"last") == live.result(SECONDS)
+        catch_up(client, redis.client())
+        same_data(client, redis.client())
+        admin("backup", "-u", url(cluster[4]), dest, code=0)
+        with Server(start=False) as restored:
+            admin("restore", dest, "--dir", restored.data, "--shards", 1, code=0)
+            same_data(client, restored.start().client())
+
+
+def test_a_node_without_shards_follows_a_master_and_saves_all_data():
+    with with_empty_node() as cluster, newest().server() as redis:
+        grow(cluster)
+        client = cluster.client(4)
+        with Writing(lambda: [redis.port]) as writing:
+            writing.wait_for_more(200)
+            same(client("REPLICAOF", "127.0.0.1", redis.port), b"OK")
+            writing.wait_for_more(200)
+        redis.client()("SET", "last", "v")
+        wait_for(lambda: client("GET", "last") == b"v", SECONDS, "the import")
+        same(client("REPLICAOF", "NO", "ONE"), b"OK")
+        same_data(client, redis.client())
+        same(client("BGSAVE"), b"Background saving started")
+        wait_for(lambda: cluster[4].info("persistence")["rdb_bgsave_in_progress"] == "0")
+        with Server(start=False) as loaded:
+            os.makedirs(loaded.data)
+            shutil.copy(os.path.join(cluster[4].data, "dump.rdb"), loaded.data)
+            same_data(loaded.start().client(), redis.client())
+
+
+def test_replicas_are_spread_over_zones_and_the_last_node_of_a_zone_stays():
+    with Cluster(5, start=False) as cluster:
+        zones = dict(zip(range(1, 6), "aabbc"))
+        for number, zone in zones.items():
+            cluster[number].directives["zone"] = zone
+        cluster.start_all()
+        grow(cluster)
+        for nodes in holders(cluster)[1:]:
+            same(sorted(zones[number] for number in nodes), ["a", "b", "c"])
+        assert b"last one of its zone" in cluster.client(1)("RAFT", "REMOVE", 5)
+        client = cluster.client(1)
+        same([client("RAFT", "REMOVE", number) for number in (2, 3)], [b"OK"] * 2)
+        assert b"fewer than 3 nodes" in client("RAFT", "REMOVE", 4)
+        wait_for(lambda: set(cluster.members(1)) == {1, 4, 5}, SECONDS, "the removals")
+
+
+def test_a_dead_node_is_replaced_after_a_delay_and_a_node_with_a_new_disk_rejoins():
+    with Cluster(4) as cluster:
+        fill(cluster.client(1))
+        grow(cluster)
+        before = holders(cluster)
+        cluster.kill(4)
+        wait_for_finding(cluster[1], "no-fault-tolerance", None)
+        check(cluster.client(1))
+        same(holders(cluster), before)
+        same(cluster.on_leader("CONFIG", "SET", "node-dead-after", 1), b"OK")
+        wait_for(lambda: holders(cluster)[1:] == [{1, 2, 3}] * 16, SECONDS, "the replacement")
+        cluster.start(4)
+        cluster.kill(3)
+        cluster.make(3, [1, 2, 3, 4]).start(wait=False)
+        cluster.wait_for_answers(3)
+        wait_for(lambda: len(shards_on_disk(cluster[3])) == 13, SECONDS, "the share of node 3")
+        wait_until_placed(cluster)
+        for number in (3, 4):
+            check(cluster.client(number))
+
+
+def test_a_hash_tag_that_fills_a_shard_is_reported():
+    with Server(shard_size_max="1mb") as server:
+        client = server.client()
+        assert b"3 or 5" in client("RAFT", "GROW", 4)
+        client.pipeline(*[("SET", f"{{tag}}{at}", os.urandom(10000)) for at in range(150)])
+        same(client("RAFT", "GROW"), b"OK")
+        wait_for_finding(server, "placement-blocked", None)
+        assert "slot 8338 fills" in server.info("raft")["placement_obstacle"]
+        same(client("DBSIZE"), 150)
+    with Server(memory_only="yes") as server:
+        assert isinstance(server.client()("RAFT", "GROW"), Error)
+
+
+def test_no_acknowledged_write_is_lost_when_nodes_are_killed_while_the_cluster_grows():
+    with Cluster(3, count=5) as cluster:
+        fill(cluster.client(1))
+        same(cluster.on_leader("RAFT", "GROW"), b"OK")
+        acknowledged = {}
+
+        def write_and_kill():
+            number = random.choice(cluster.running())
+            client = cluster.client(number)
+            for _ in range(20):
+                key = b"written:%d" % len(acknowledged)
+                if client("SET", key, key) == b"OK":
+                    acknowledged[key] = key
+            cluster.restart(number)
+
+        for number in (4, 5):
+            write_and_kill()
+            cluster.add(number, list(range(1, number)))
+            for _ in range(4):
+                write_and_kill()
+        wait_until_placed(cluster)
+        for number in cluster.running():
+            cluster.kill(number)
+        cluster.start_all()
+        wait_until_placed(cluster)
+        client = cluster.client(5)
+        same(client("MGET", *acknowledged), list(acknowledged))
+        client("DEL", *client("KEYS", "written:*"))
+        check(client)
+        for number, server in cluster.servers.items():
+            own = {shard for shard, nodes in enumerate(holders(cluster)) if number in nodes}
+            wait_for(lambda: shards_on_disk(server) == own, what="the deletions")
+
+
+def test_a_recovery_joins_the_shards_of_several_directories_or_names_the_missing_slots():
+    with Cluster(5) as cluster, Server() as stranger:
+        fill(cluster.client(1))
+        grow(cluster)
+        placed = holders(cluster)
+        cluster.kill(1)  # Its copies miss the next writes.
+        late = [b"late:%d" % at for at in range(200)]
+        same(cluster.client(2)("MSET", *[word for key in late for word in (key, key)]), b"OK")
+        cluster.kill(min(next(nodes for nodes in placed[1:] if 1 in nodes) - {1}))
+        for number in cluster.running():
+            wait_for(lambda: "lost its majority" in cluster.raft(number)["placement_obstacle"])
+            wait_for(lambda: admin("status", "--ready", "-u", url(cluster[number])).returncode == 0)
+        for number in cluster.running():
+            cluster.kill(number)
+        stranger.stop()
+        own, *others = (cluster[number].data for number in range(1, 5))
+        assert "--with adds" in admin("recover", "--dir", own, code=1).stderr
+        assert "different clusters" in admin("recover", "--dir", own, "--with", stranger.data,
+                                             code=1).stderr
+        step = 1
+        while killed_at(step, "recover", "--dir", own, "--with", ",".join(others), "--force"):
+            step = 2 * step + 13
+        with Server(start=False, dir=own) as alone:
+            client = alone.start().client()
+            same(client("MGET", *late), late)
+            client("DEL", *late)
+            check(client)
+            keys = client("KEYS", "*")
+
+        partial = ("recover", "--dir", cluster[5].data, "--accept-missing")
+        lost = re.findall(r"slots (\d+)-(\d+) are lost", admin(*partial, code=3).stdout)
+        shards = admin_json(*partial, "--force")["shards"]
+        same(len(lost), sum(not shard["from"] for shard in shards))
+        kept = [key for key in keys
+                if not any(int(first) <= shard_of(key, 16384) <= int(last) for first, last in lost)]
+        assert 0 < len(kept) < len(keys)
+        with Server(start=False, dir=cluster[5].data, node=5) as alone:
+            client = alone.start().client()
+            same(sorted(key for key in client("KEYS", "*") if key not in late), sorted(kept))
+            client("FLUSHALL")
+            fill(client)
+            same(client("EXISTS", *keys), len(keys) - (b"counted" in kept))
+
+
+def restore_each_node(cluster, dest):
+    """Returns the reports of the tool."""
+    reports = []
+    for number, server in cluster.servers.items():
+        reports.append(admin_json("restore", dest, "--dir", server.data, "--node", number,
+                                  "--cluster", cluster.listed(cluster.formed),
+                                  *["--id", reports[0]["id"]] if reports else []))
+        server.directives["shards"] = cluster.directives["shards"] = reports[0]["shards"]
+    return reports
+
+
+def test_a_backup_is_restored_on_several_nodes_of_which_none_has_all_data():
+    with SqsCluster(4, paged_value_min="16kb") as old, SqsCluster(7, start=False) as new:
+        dest, client = os.path.join(old.directory, "backup"), old.client(1)
+        fill(client)
+        grow(old)
+        same(client("ACL", "SETUSER", "reader", "on", ">secret", "~*", "+get"), b"OK")
+        queue = old.sqs(1)("CreateQueue", QueueName="queue")["QueueUrl"]
+        for at in range(3):
+            old.sqs(1)("SendMessage", QueueUrl=queue, MessageBody=str(at))
+        admin("backup", "-u", url(old[1]), dest, code=0)
+        with Writing(lambda: [old.port(1)]) as writing:
+            writing.wait_for_more(200)
+        same(client("SADD", "paged", *range(10 ** 9, 10 ** 9 + 50000), "x"), 50001)
+        admin("backup", "-u", url(old[1]), dest, code=0)
+
+        reports = restore_each_node(new, dest)
+        same(len({report["cluster"] for report in reports}), 1)
+        for server in new.servers.values():
+            same(len(shards_on_disk(server)) in (12, 13), True)
+        new.start_all()
+        for number in (2, 5, 7):  # Each replica serves in turn, and takes the writes of others.
+            new.kill(number)
+            same_data(old.client(2), new.client(1))
+            same(new.client(3)("ONCE", "token", "INCR", "counted"), 1)
+            found = new.sqs(1)("ReceiveMessage", QueueUrl=queue)["Messages"]
+            same(len(found), 1)
+            new.start(number)
+        same(new.client(4)("AUTH", "reader", "secret"), b"OK")
+        wait_until_placed(new)
+        same({len(nodes) for nodes in holders(new)[1:]}, {3})
+        with working([new.client(1), new.client(6)]) as wait_for_progress:
+            remove(new, 4)
+            wait_for_progress()
+
+
+def test_the_restores_of_the_nodes_of_a_cluster_must_fit_each_other():
+    with Server() as server, Cluster(4, start=False) as cluster:
+        dest, listed = os.path.join(cluster.directory, "backup"), cluster.listed([1, 2, 3, 4])
+        fill(server.client())
+        admin("backup", "-u", url(server), dest, code=0)
+        first = admin_json("restore", dest, "--dir", cluster[1].data, "--cluster", listed,
+                           "--node", 1)["id"]
+        mistyped = first[:20] + ("0" if first[20] != "0" else "1") + first[21:]
+        server.client()("SET", "later", "v")
+        admin("backup", "-u", url(server), dest, code=0)
+        second = ("restore", dest, "--dir", cluster[2].data)
+        for words, text in [
+                (["--node", 2], "need each other"),
+                (["--node", 2, "--cluster", listed], "--id is missing"),
+                (["--node", 5, "--cluster", listed, "--id", first], "does not list"),
+                (["--node", 1, "--cluster", cluster.listed([1, 2])], "at least three"),
+                (["--node", 2, "--cluster", listed, "--id", first[1:]], "80 digits"),
+                (["--node", 2, "--cluster", listed, "--id", mistyped], "does not fit"),
+                (["--node", 2, "--cluster", cluster.listed([1, 2, 3]), "--id", first], "not fit"),
+                (["--node", 2, "--cluster", listed, "--id", first, "--shards", 5], "not fit")]:
+            assert text in admin(*second, *words, code=2).stderr
+        assert not os.path.exists(cluster[2].data)
+        for node in cluster.servers.values():
+            node.directives["shards"] = 16
+        cluster[1].start(wait=False)
+        cluster[3].start(wait=False)  # Its restore was forgotten.
+        wait_for(lambda: os.path.exists(os.path.join(cluster[3].data, "quoin.id")))
+        cluster.kill(3)
+        for number in (2, 3, 4):
+            admin("restore", dest, "--dir", cluster[number].data, "--cluster", listed,
+                  "--node", number, "--id", first, "--force", code=0)
+        cluster.start_all()
+        check(cluster.client(4))  # The id has the time, so no node has the later key.
+        cluster.stop(2)
+        assert "already restored" in admin(*second, "--node", 2, "--cluster", listed, "--id", first,
+                                           "--force", code=2).stderr
+        assert "rows are lost" not in cluster[2].log()
+
+
+def test_a_node_that_has_missed_splits_is_not_reported_as_damaged():
+    with Cluster(3) as cluster:
+        fill(cluster.client(1))
+        cluster.kill(3)
+        same(cluster.on_leader("RAFT", "GROW"), b"OK")
+        wait_for(lambda: int(cluster.raft(1)["shards"]) > 1, SECONDS, "a split")
+        cluster.start(3)
+
+        def is_healthy():
+            status = admin("status", "-u", url(cluster[3]))
+            assert "damaged" not in status.stdout, status.stdout
+            return status.returncode == 0 and cluster.raft(3)["placement_state"] == "settled"
+        wait_for(is_healthy, SECONDS)
+        check(cluster.client(3))
+
+
+def test_the_changes_of_a_shard_outlive_its_replicas_and_their_restarts():
+    def write(prefix):
+        same(set(cluster.client(1).pipeline(*[("SET", f"{prefix}{at}", 1) for at in range(300)])),
+             {b"OK"})
+
+    def give_away_shards(number):
+        same(cluster.client(number)("CONFIG", "SET", "holds-shards", "no"), b"OK")
+        wait_for(lambda: shards_on_disk(cluster[number]) == {0}, SECONDS, "the deletions")
+
+    with Cluster(6) as cluster:
+        position, _ = cluster.client(1)("CHANGES", "NOW")
+        write("before")
+        grow(cluster)
+        for number in (1, 2, 3):
+            give_away_shards(number)
+        cluster.stop(3)
+        admin("inspect", cluster[3].data, code=0)
+        for number in (1, 2, 3):
+            cluster.restart(number, hard=False)  # It gets a share again.
+        wait_until_placed(cluster)
+        write("after")
+        same(cluster.client(1)("SET", "last", "v"), b"OK")
+        for number in cluster.servers:
+            same(len(read_changes(cluster.client(number), position, b"last")), 601)
+            same(cluster.info(number, "persistence")["archive_gaps"], "0")
