@@ -136,7 +136,7 @@ static void handle_output(struct session *session)
     bool has_reply = gateway_session_of(session)->state == GATEWAY_EXECUTING &&
                      session->request_state == REQUEST_NONE && !awaits_reply(session) &&
                      output_unsent_size(&session->output) > 0;
-    if (output_is_truncated(&session->output)) {
+    if (output_stays_truncated(&session->output)) {
         stats_count(session->sessions->stats, STAT_OUTPUT_LIMIT_CLOSES, 1);
         session_log_close_reason(session, LOG_LEVEL_WARNING,
                                  "its reply exceeds client-output-buffer-limit");

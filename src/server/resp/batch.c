@@ -138,7 +138,8 @@ void batch_decide_result(struct batch *batch)
     const struct session *session = batch->connection->session;
     if (batch->has_result)
         return;
-    if (output_is_truncated(&session->output) || exceeds_limit(batch, session_unsent_size(session)))
+    if (output_stays_truncated(&session->output) ||
+        exceeds_limit(batch, session_unsent_size(session)))
         batch->result = BATCH_TOO_LARGE;
     else
         batch->result = is_answered(batch) ? BATCH_ANSWERED : BATCH_CLOSED;

@@ -79,7 +79,7 @@ static void check_output_limits(struct connection *connection)
      * counted. */
     uint64_t messages_max = sessions->config->client_output_buffer_limit[CONFIG_CLIENT_PUBSUB].hard;
     bool ignores_messages = is_above_limit(session->unread_messages, messages_max);
-    if (output_is_truncated(&session->output) || is_above_limit(unsent, limit->hard) ||
+    if (output_stays_truncated(&session->output) || is_above_limit(unsent, limit->hard) ||
         ignores_messages) {
         stats_count(sessions->stats, STAT_OUTPUT_LIMIT_CLOSES, 1);
         session_log_close_reason(session, LOG_LEVEL_WARNING,

@@ -132,6 +132,13 @@ static inline bool output_is_truncated(const struct output *output)
     return output->bound.is_exceeded;
 }
 
+/* Like output_is_truncated, but also valid while the request is suspended. If a limit of the server
+ * has truncated its reply, the request may still replace the reply by an error. */
+static inline bool output_stays_truncated(const struct output *output)
+{
+    return output->bound.is_exceeded && !(output->is_reply_open && output->bound.is_server_limit);
+}
+
 /* Completes the open reply, which is sent when all gates are open. If output->keeps_requests is
  * true, and the reply has gates and is not empty, the caller has added its request to output->kept
  * before. */

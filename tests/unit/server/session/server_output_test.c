@@ -666,6 +666,21 @@ static void the_bound_of_a_reply_counts_the_pushes_that_wait(void **state)
     output_free(&output);
 }
 
+/* The connection checks its output also while a script is suspended. */
+static void an_open_reply_above_a_limit_of_the_server_may_still_become_an_error(void **state)
+{
+    (void)state;
+    struct output output = {0};
+    struct reply reply = output_begin_reply(&output, 2, 0);
+    reply_limit_size(&reply, 5);
+    reply_simple(&reply, "1234");
+    assert_true(output_is_truncated(&output));
+    assert_false(output_stays_truncated(&output));
+    output_finish_reply(&output, NULL, 0);
+    assert_true(output_stays_truncated(&output));
+    output_free(&output);
+}
+
 static void a_lost_reply_is_replaced_after_earlier_ones_were_sent(void **state)
 {
     (void)state;
@@ -919,6 +934,7 @@ int main(void)
         cmocka_unit_test(a_push_at_a_lost_gate_is_dropped_and_a_reply_becomes_an_error),
         cmocka_unit_test(pushes_to_a_client_that_never_drains_keep_the_memory_of_what_is_unsent),
         cmocka_unit_test(the_bound_of_a_reply_counts_the_pushes_that_wait),
+        cmocka_unit_test(an_open_reply_above_a_limit_of_the_server_may_still_become_an_error),
         cmocka_unit_test(a_lost_reply_is_replaced_after_earlier_ones_were_sent),
         cmocka_unit_test(each_reply_of_a_pipeline_depends_on_its_own_gates_only),
         cmocka_unit_test(the_sent_bytes_equal_those_of_the_model),
