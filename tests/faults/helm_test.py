@@ -274,7 +274,7 @@ def render(values):
 
 
 def test_each_mistake_in_the_values_is_refused_by_name():
-    for values, words in {"replica=5": "'replica'", "replicas=10": "replicas",
+    for values, words in {"replica=5": "'replica'", "replicas=65": "replicas",
                           "shards=0": "shards", "secret=": "set secret",
                           "config.port=1": "remove config.port", "config.node=1": "config.node",
                           "config.requirepass=a": "into the Secret", "backup.to=/here": "backup",
@@ -283,6 +283,13 @@ def test_each_mistake_in_the_values_is_refused_by_name():
                           "backup.to=s3://b": "needs backup.secret",
                           "prometheus.monitor=true": "needs prometheus.secret"}.items():
         assert words in shell(f"helm template {REQUIRED},{values}", code=1), values
+
+
+def test_each_pod_is_a_seed_and_may_be_read_by_the_others():
+    for replicas, seeds in {0: 9, 9: 9, 10: 18, 64: 64}.items():
+        text = shell(f"helm template shop {REQUIRED},replicas={replicas}")
+        same(len(re.search(r"join (\S+?)(\\n|\s)", text)[1].split(",")), seeds)
+        assert "data-shop-quoin-64]" in text and ",shop-quoin-64]" in text
 
 
 def test_yaml_changes_no_directive():

@@ -421,8 +421,8 @@ def test_invalid_starts_report_the_reason():
             cluster_secret=SECRET)
     refused("the list already has a node with this number", port=port, node=1,
             cluster="1=a:1,1=b:1", cluster_secret=SECRET)
-    refused("too many nodes, 9 at most", port=port, node=1, cluster_secret=SECRET,
-            cluster=",".join(f"{n}=a:{n}" for n in range(1, 11)))
+    refused("too many nodes, 64 at most", port=port, node=1, cluster_secret=SECRET,
+            cluster=",".join(f"{n}=a:{n}" for n in range(1, 66)))
 
 
 def test_a_directory_belongs_to_the_node_that_created_it():

@@ -1,4 +1,4 @@
-{{/* From 3 on, nothing here may depend on `replicas`, because a change restarts all pods. */}}
+{{/* From 3 to 9, nothing here may depend on `replicas`, because a change restarts all pods. */}}
 {{- define "quoin.ownDirectives" -}}
 {{- $address := printf "%s:6379" (include "quoin.host" .) -}}
 bind * -::*
@@ -7,7 +7,7 @@ http-port 6390
 cluster-port 16379
 shards {{ int .Values.shards }}
 cluster {{ include "quoin.list" (list (print "*=" $address) (include "quoin.founders" .)) }}
-join {{ include "quoin.list" (list $address 9) }}
+join {{ include "quoin.list" (list $address (include "quoin.seeds" .)) }}
 node-max-file /run/quoin/replicas
 sentinel-port {{ ternary 26379 0 .Values.sentinel.enabled }}
 {{- if .Values.tls.secret }}

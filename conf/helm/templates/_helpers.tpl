@@ -29,6 +29,12 @@ labels: {{- include "quoin.labels" . | nindent 2 }}
 {{- end }}
 {{- end }}
 
+{{/* A new cluster needs the answers of all pods. A waiting node looks up each of these names again and again,
+so the list grows in steps of nine. */}}
+{{- define "quoin.seeds" -}}
+{{ min 64 (mul 9 (div (add (max 1 .Values.replicas) 8) 9)) }}
+{{- end }}
+
 {{/* These pods found the cluster, and the others join it. */}}
 {{- define "quoin.founders" -}}
 {{ min 3 (.Values.replicas | default 3) }}

@@ -11,12 +11,12 @@ rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}], verbs: [get]}
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
-    resourceNames: [{{ include "quoin.list" (list (print "data-" $name "-*") 9) }}]
+    resourceNames: [{{ include "quoin.list" (list (print "data-" $name "-*") 64) }}]
     verbs: [get]
   # Pods that cannot start are deleted when an update has corrected their values.
   - apiGroups: [""]
     resources: [pods]
-    resourceNames: [{{ include "quoin.list" (list (print $name "-*") 9) }}]
+    resourceNames: [{{ include "quoin.list" (list (print $name "-*") 64) }}]
     verbs: [get, delete]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -18,8 +18,7 @@ typedef unsigned long long ull;
 
 /* ---- names ---- */
 
-/* Finds a member by its name. Names are computed each time, because a cluster has at most nine
- * members. */
+/* Finds a member by its name. Names are computed each time, because a cluster has few members. */
 static const struct member *find_member_by_name(const struct members *members, struct bytes name)
 {
     for (uint32_t i = 0; i < members->count; i++) {

@@ -117,8 +117,9 @@ bool cluster_list_parse(const char *text, struct members *out, struct buf *error
                                       "expected number=host:port or number=host:port@port");
         if (members_find(out, member.node) != NULL)
             return append_entry_error(error, entry, "the list already has a node with this number");
+        _Static_assert(MEMBERS_MAX == 64, "the error names the limit");
         if (out->count == MEMBERS_MAX)
-            return append_entry_error(error, entry, "too many nodes, 9 at most");
+            return append_entry_error(error, entry, "too many nodes, 64 at most");
         insert_by_number(out, &member);
     }
     return true;
