@@ -288,6 +288,18 @@ def test_follow_survives_the_death_of_the_leader_that_it_reads_and_restores_to_t
             is_same_content(content(new[2]), expected)
 
 
+def test_first_start_restores_only_at_node_1(tmp_path):
+    (tmp_path / "replicas").write_text("1 1\n")
+    with Server() as server, destination() as dest, Server(start=False) as new:
+        ask(server.client(), "SET k v", "OK")
+        backup(server, dest)
+        for node in (2, 1):
+            assert not os.path.exists(os.path.join(new.data, "quoin.id"))
+            admin("first-start", dest, "--dir", new.data, "--node", node, "--replicas",
+                  tmp_path / "replicas", "--ready", "http://127.0.0.*:1/ready", code=0)
+        ask(new.start().client(), "GET k", b"v")
+
+
 def test_of_the_restores_on_three_machines_only_one_starts():
     with Server() as server, destination() as dest, \
             Cluster(3, start=False) as new:

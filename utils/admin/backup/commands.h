@@ -31,3 +31,7 @@ static inline enum tool_exit exit_code_of(enum backup_err err)
            : err == BACKUP_DISK || err == BACKUP_OTHER_FORMAT ? TOOL_UNABLE
                                                               : TOOL_PROBLEM;
 }
+
+/* Restores as restore_command does without --cluster, for another command. That one must have the
+ * operand, and the options --dir, --time, --shards, --key-group and --force. */
+enum tool_exit restore_all_shards(struct tool *tool);

@@ -41,6 +41,7 @@ enum { SHARDS_PER_NODE = 4 }; /* with --cluster; the cluster would split until i
 struct restoration {
     struct tool *tool;
     const char *dir;
+    const char *cluster_text, *id_text; /* of --cluster and --id; NULL: not given */
     struct dest dest;
     struct backup_manifest manifest;
     const struct backup_chain *chain; /* the newest one that covers the time */
@@ -49,7 +50,6 @@ struct restoration {
     struct members cluster; /* of --cluster; count 0: the result is a single node */
     uint64_t node;
     struct restore_id id;
-    bool has_given_id;
     struct shard_set omitted; /* the shards of the backup whose keys are not folded */
     struct lock *lock;
     bool has_old_data;
@@ -68,7 +68,7 @@ static enum tool_exit refuse(struct restoration *work, const char *text)
 
 static enum tool_exit choose_cluster(struct restoration *work)
 {
-    const char *list = tool_option(work->tool, "--cluster"), *id = tool_option(work->tool, "--id");
+    const char *list = work->cluster_text, *id = work->id_text;
     if ((list == NULL) != (work->node == 0) || (list == NULL && id != NULL))
         return refuse(work, "--cluster and --node need each other, and --id needs both");
     if (list == NULL) {
@@ -81,7 +81,6 @@ static enum tool_exit choose_cluster(struct restoration *work)
         return refuse(work, "--cluster needs at least three nodes");
     if (members_find(&work->cluster, work->node) == NULL)
         return refuse(work, "--cluster does not list the number of --node");
-    work->has_given_id = id != NULL;
     if (id == NULL && work->node != work->cluster.at[0].node)
         return refuse(work, "--id is missing: begin with the lowest node, whose restore prints it");
     if (id != NULL && !restore_id_parse(id, &work->id))
@@ -95,7 +94,7 @@ static enum tool_exit choose_time(struct restoration *work)
     const char *text = tool_option(work->tool, "--time");
     char time[TOOL_TIME_SIZE], first[TOOL_TIME_SIZE], last[TOOL_TIME_SIZE];
     uint64_t last_us = manifest->chains[manifest->chain_count - 1].until_us;
-    work->time_us = work->has_given_id ? work->id.time_us : last_us;
+    work->time_us = work->id_text != NULL ? work->id.time_us : last_us;
     if (text != NULL && !parse_time(text, &work->time_us)) {
         buf_printf(&work->error,
                    "--time: '%s' is neither a time with a zone, like 2025-11-12T10:20:30.5Z or "
@@ -106,7 +105,7 @@ static enum tool_exit choose_time(struct restoration *work)
     work->chain = backup_manifest_find_chain(manifest, work->time_us, NULL);
     if (work->chain != NULL)
         return TOOL_OK;
-    if (work->has_given_id)
+    if (work->id_text != NULL)
         buf_append_string(&work->error, "--id does not fit: ");
     buf_printf(&work->error,
                "the backup does not cover %s; it begins at %s and ends at %s, and "
@@ -152,10 +151,10 @@ static uint64_t compute_checksum(const struct restoration *work)
 static enum tool_exit choose_id(struct restoration *work)
 {
     char text[RESTORE_ID_TEXT_SIZE];
-    if (work->has_given_id && work->id.checksum != compute_checksum(work))
+    if (work->id_text != NULL && work->id.checksum != compute_checksum(work))
         return refuse(work, "--id does not fit: check its digits, and use the backup, the options "
                             "and the release of the first restore");
-    if (work->has_given_id)
+    if (work->id_text != NULL)
         return TOOL_OK;
     uint64_t now_us = clock_wall_us();
     random_fill(&work->id, sizeof(work->id));
@@ -528,11 +527,11 @@ static enum tool_exit restore(struct restoration *work)
     return code;
 }
 
-static enum tool_exit run(struct tool *tool)
+static enum tool_exit run_restoration(struct restoration work)
 {
-    struct restoration work = {.tool = tool, .dir = tool_option(tool, "--dir")};
+    struct tool *tool = work.tool;
+    work.dir = tool_option(tool, "--dir");
     if (!tool_number_option(tool, "--shards", 1, BACKUP_SHARDS_MAX, &work.shard_count) ||
-        !tool_number_option(tool, "--node", 1, INT32_MAX, &work.node) ||
         !dest_open(&work.dest, tool, disk_read_only()))
         return TOOL_UNABLE;
     enum tool_exit code = restore(&work);
@@ -546,6 +545,21 @@ static enum tool_exit run(struct tool *tool)
     dest_close(&work.dest);
     backup_manifest_fini(&work.manifest);
     return code;
+}
+
+enum tool_exit restore_all_shards(struct tool *tool)
+{
+    return run_restoration((struct restoration){.tool = tool});
+}
+
+static enum tool_exit run(struct tool *tool)
+{
+    struct restoration work = {.tool = tool,
+                               .cluster_text = tool_option(tool, "--cluster"),
+                               .id_text = tool_option(tool, "--id")};
+    if (!tool_number_option(tool, "--node", 1, INT32_MAX, &work.node))
+        return TOOL_UNABLE;
+    return run_restoration(work);
 }
 
 static const struct tool_option options[] = {

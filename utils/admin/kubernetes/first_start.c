@@ -81,7 +81,7 @@ static enum tool_exit run(struct tool *tool)
          round++)
         (void)sleep(1);
     if (found == CLUSTER_ABSENT)
-        return restore_command.run(tool);
+        return restore_all_shards(tool);
     tool_note(tool, "the cluster exists, so nothing is restored");
     return TOOL_OK;
 }
