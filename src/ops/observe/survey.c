@@ -1,5 +1,7 @@
 #include "ops/observe/survey.h"
 
+#include <stdlib.h>
+
 #include "base/util/mem.h"
 #include "exec/catalog/upstream_entries.h"
 #include "ops/observe/internal.h"
@@ -54,6 +56,12 @@ static void describe_other_node(struct survey_node *node, const struct query *qu
         node_info_parse(&node->info, answer, shard_count);
 }
 
+static int compare_by_node(const void *left, const void *right)
+{
+    const struct member_state *a = left, *b = right;
+    return (a->member.node > b->member.node) - (a->member.node < b->member.node);
+}
+
 struct survey *survey_new(const struct cluster_state *cluster, const struct query *query,
                           struct bytes own_info)
 {
@@ -61,6 +69,7 @@ struct survey *survey_new(const struct cluster_state *cluster, const struct quer
     struct survey_node *self = NULL;
     struct member_state members[MEMBER_STATES_MAX];
     survey->count = raft_describe_members(cluster, members);
+    qsort(members, survey->count, sizeof(*members), compare_by_node);
     for (size_t i = 0; i < survey->count; i++) {
         survey->nodes[i].view = members[i];
         if (members[i].member.node == cluster->identity->node_id)

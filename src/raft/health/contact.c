@@ -100,7 +100,8 @@ static void update_majority(struct health *health, const struct census *census)
     log_write(health->options.log, LOG_LEVEL_WARNING,
               is_lost ? "Cluster: the majority is lost: this node has contact to only %u of %u "
                         "voters, including itself, and can commit no writes. Start the other "
-                        "nodes, or check the network. If they are lost, see conf/guide/recovery.md"
+                        "nodes, or check the network. If they have removed this node, stop it. If "
+                        "they are lost, see conf/guide/recovery.md"
                       : "Cluster: the majority is back: this node has contact to %u of %u voters, "
                         "including itself",
               census->in_contact, census->voters);
