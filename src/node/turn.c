@@ -329,6 +329,13 @@ static enum node_state find_next_state(struct node *node)
                                                                           : NODE_RUNNING;
 }
 
+static void continue_cuts(struct node *node)
+{
+    if (stopping_phase(node->stopping) != STOPPING_NOT_YET)
+        cuts_stop(node->cuts);
+    cuts_update(node->cuts);
+}
+
 /* Runs one turn. The order of the phases matters. The clock is read after the input (L9). No reply
  * is sent before its entry is applied (L1). */
 enum node_state node_turn(struct node *node, struct net_events events)
@@ -382,9 +389,7 @@ enum node_state node_turn(struct node *node, struct net_events events)
     apply_entries(node);
     check_disk_space(node);
     continue_archive(node);
-    if (stopping_phase(node->stopping) != STOPPING_NOT_YET)
-        cuts_stop(node->cuts);
-    cuts_update(node->cuts);
+    continue_cuts(node);
     placement_end_turn(node->placement);
     flush_shards(node);
     admin_update(node->admin);

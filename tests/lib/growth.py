@@ -45,13 +45,16 @@ def check(client):
 
 
 def read_changes(client, position, last_key):
+    """Ends with the change of this key. Later ones, such as expiries, are dropped."""
     found = []
-    while not found or found[-1][2][1:2] != [last_key]:
+    while True:
         reply = client("CHANGES", position, "BLOCK", 0)
         assert not isinstance(reply, Error), reply
         position, changes = reply
-        found += changes
-    return found
+        for change in changes:
+            found.append(change)
+            if change[2][1:2] == [last_key]:
+                return found
 
 
 class Workload:

@@ -58,13 +58,14 @@ def test_a_script_can_wait_for_a_save_in_the_background(r):
 
 
 @pytest.mark.quoin_only
-@pytest.mark.modes(remote=None)  # Its split counts as a change.
 def test_lastsave_changes_only_with_a_new_file():
     with Server(flush_age_ms=1) as server, server.client() as r:
-        first = r("LASTSAVE")
+        first, changes = r("LASTSAVE"), int(persistence(r)["rdb_changes_since_last_save"])
         ask(r, "SET a 1", "OK")
         wait_for(lambda: int(r("TIME")[0]) > first and persistence(r)["unflushed_changes"] == "0")
-        same((r("LASTSAVE"), persistence(r)["rdb_changes_since_last_save"]), (first, "1"))
+        same(r("LASTSAVE"), first)
+        # In a cluster, the entries of the catalog count, too.
+        assert int(persistence(r)["rdb_changes_since_last_save"]) > changes
         ask(r, "BGSAVE", "Background saving started")
         wait_for(lambda: r("LASTSAVE") > first)
         assert os.path.exists(os.path.join(server.data, "dump.rdb"))
