@@ -137,10 +137,13 @@ def check_invalidations(cache, writer, keys):
         kind, names = cache.read()
         same(kind, b"invalidate")
         stale = stale - set(names) if names else set()
-    cache.send("MGET", *keys)
-    while (reply := cache.read())[0] == b"invalidate":
-        continue
-    same(reply, writer("MGET", *keys))
+    while True:
+        cache.send("MGET", *keys)
+        while (reply := cache.read())[0] == b"invalidate":
+            continue
+        if reply == writer("MGET", *keys):
+            return
+        same(cache.read()[0], b"invalidate")  # Another client has sent FLUSHDB.
 
 
 def holders(cluster):
