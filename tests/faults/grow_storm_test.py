@@ -2,6 +2,7 @@
 
 import contextlib
 import random
+import shutil
 
 import pytest
 
@@ -69,7 +70,7 @@ def check_values(client, count):
 
 def test_nine_nodes_store_twice_the_disk_of_one_and_shrink_only_after_deletions():
     with contextlib.ExitStack() as stack:
-        disks = {number: stack.enter_context(SmallDisk(256 * MIB)) for number in range(1, 10)}
+        disks = {number: stack.enter_context(SmallDisk(320 * MIB)) for number in range(1, 10)}
         cluster = stack.enter_context(Cluster(
             3, count=9, start=False, wal_segment_size="4mb", flush_bytes="1mb", log_tail="4mb",
             disk_reserve="16mb", maxmemory="64mb", forward_timeout=PATIENCE * 1000 // 2))
@@ -80,7 +81,8 @@ def test_nine_nodes_store_twice_the_disk_of_one_and_shrink_only_after_deletions(
         for number in NEW_NODES:
             cluster.add(number, list(range(1, number)), directory=disks[number].root)
         wait_until_placed(cluster)
-        client, count = cluster.client(1, timeout=PATIENCE), 2 * disks[1].size // VALUE_SIZE
+        client = cluster.client(1, timeout=PATIENCE)
+        count = 2 * shutil.disk_usage(disks[1].root).total // VALUE_SIZE
         for batch in batches(count):
             same(set(client.pipeline(*[("SET", at, value_of(at)) for at in batch])), {b"OK"})
         check_values(cluster.client(9, timeout=PATIENCE), count)

@@ -52,8 +52,8 @@ static void describe_other_node(struct survey_node *node, const struct query *qu
                   : state == QUERY_ANSWERED      ? SURVEY_UP
                   : state == QUERY_WAITING       ? SURVEY_SILENT
                                                  : SURVEY_UNKNOWN;
-    if (node->state == SURVEY_UP)
-        node_info_parse(&node->info, answer, shard_count);
+    node_info_parse(&node->info, node->state == SURVEY_UP ? answer : bytes_of(NULL, 0),
+                    shard_count);
 }
 
 static int compare_by_node(const void *left, const void *right)

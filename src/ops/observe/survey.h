@@ -15,7 +15,7 @@ enum survey_state {
 struct survey_node {
     struct member_state view; /* as the surveying node sees the member */
     enum survey_state state;
-    struct node_info info; /* all zero unless the state is SURVEY_UP */
+    struct node_info info; /* It and its shards are all zero unless the state is SURVEY_UP. */
 };
 
 struct survey {
