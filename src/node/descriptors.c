@@ -31,9 +31,9 @@ static uint64_t count_blob_files(uint64_t limit)
     return files < BLOB_FILES_MAX ? files : BLOB_FILES_MAX;
 }
 
-uint32_t node_blob_files_max(const struct config *config)
+uint32_t node_blob_files_max(void)
 {
-    uint64_t files = count_blob_files(descriptors_raise_limit(0)) / (uint64_t)config->shards;
+    uint64_t files = count_blob_files(descriptors_raise_limit(0));
     return files == 0 ? 1 : (uint32_t)files;
 }
 

@@ -8,8 +8,8 @@
 
 enum { NODE_OPEN_FILES_SUM = 4096 }; /* tables that LevelDB keeps open, all shards together */
 
-/* Returns how many blob files a shard should have at most. */
-uint32_t node_blob_files_max(const struct config *config);
+/* Returns how many blob files all shards together should have at most. */
+uint32_t node_blob_files_max(void);
 
 /* Like node_limit_clients, after splits have added shards. At least one client stays possible. */
 void node_reserve_files_of_shards(struct config *config, struct log *log, uint32_t shard_count);

@@ -334,7 +334,7 @@ static void open_databases(struct directory *directory, uint64_t seed)
 {
     const struct config *config = directory->config;
     const struct kv_values_options options = {.seed = seed,
-                                              .files_max = node_blob_files_max(config),
+                                              .files_max = node_blob_files_max(),
                                               .database_count = (uint32_t)config->shards};
     directory->leveldb = kv_leveldb_new(directory->disk, config->block_cache_size);
     directory->kv = directory->values =

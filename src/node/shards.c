@@ -3,6 +3,7 @@
  * replicas. So only those are called here whose state does not begin as zero, or that have work
  * which cannot continue across a split. */
 #include "exec/exec.h"
+#include "fsm/blob/kv_values.h"
 #include "node/descriptors.h"
 #include "node/internal.h"
 #include "raft/group/split.h"
@@ -123,6 +124,8 @@ void node_divide_limits(struct node *node)
 {
     uint32_t count = limits_count_replicas(&node->limits);
     limits_update(&node->limits);
+    if (node->directory.values != NULL)
+        kv_values_set_database_count(node->directory.values, count);
     node->replicas.backlog_excess_max = node->limits.backlog_excess_max;
     REPLICAS_FOR_EACH(&node->replicas, id) {
         struct shard *shard = node_shard(node, id);

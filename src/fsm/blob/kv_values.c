@@ -37,6 +37,7 @@ struct values_env {
     struct kv_env *inner;
     struct kv_values_options options;
     struct value_positions *positions;
+    _Atomic uint32_t database_count;
     _Atomic uint64_t opened; /* number of databases that were opened */
 };
 
@@ -124,7 +125,9 @@ static void op_batch_free(struct kv_batch *base)
 
 static uint64_t file_size_limit(struct values_kv *self)
 {
-    uint64_t share = blob_files_total_size(&self->files) / self->options.files_max * FILES_SHARE;
+    uint32_t files_max = self->options.files_max / *self->database_count;
+    uint64_t share =
+        blob_files_total_size(&self->files) / (files_max == 0 ? 1 : files_max) * FILES_SHARE;
     share = share < FILE_SIZE_MAX ? share : FILE_SIZE_MAX;
     return share > self->options.file_size ? share : self->options.file_size;
 }
@@ -776,6 +779,7 @@ static enum kv_err env_open_database(struct kv_env *env, const char *path,
     self->kv.ops = &values_kv_ops;
     self->inner = inner;
     self->options = own->options;
+    self->database_count = &own->database_count;
     self->positions = own->positions;
     uint64_t opened = ++own->opened;
     self->number = hash_bytes(bytes_of(&opened, sizeof(opened)), own->options.seed);
@@ -821,11 +825,16 @@ struct kv_env *kv_values_new(struct disk *disk, struct kv_env *inner,
         env->options.block_size = BLOCK_SIZE;
     if (env->options.files_max == 0)
         env->options.files_max = FILES_MAX;
-    if (env->options.database_count == 0)
-        env->options.database_count = 1;
+    env->database_count = env->options.database_count == 0 ? 1 : env->options.database_count;
     ASSERT(env->options.value_size_min >= KV_HEAD_SIZE);
     env->positions = value_positions_new(env->options.positions_size_max);
     return &env->env;
+}
+
+void kv_values_set_database_count(struct kv_env *env, uint32_t count)
+{
+    ASSERT(count > 0);
+    env_of(env)->database_count = count;
 }
 
 void kv_values_set_positions_size_max(struct kv_env *env, uint64_t size_max)

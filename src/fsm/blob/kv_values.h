@@ -18,8 +18,8 @@ struct kv_values_options {
     size_t value_size_min; /* smaller values stay in the other database; at least KV_HEAD_SIZE */
     uint64_t file_size;    /* size at which the next file begins */
     size_t block_size;     /* bytes that are written at once */
-    /* All blob files are open. A database that would soon have more files than this gets larger
-     * ones. Files of 2 GB do not grow any more. */
+    /* Of all databases together, because all blob files are open. A database that would soon have
+     * more than its share gets larger ones. Files of 2 GB do not grow any more. */
     uint32_t files_max;
     uint32_t database_count; /* number of databases that share the disk; the default is 1 */
     /* Clients must not know this number. Otherwise they could have stored values that look like
@@ -33,6 +33,9 @@ struct kv_values_options {
  * be NULL. */
 struct kv_env *kv_values_new(struct disk *disk, struct kv_env *inner,
                              const struct kv_values_options *options);
+
+/* Replaces options.database_count, also for the open databases. REQUIRES: count > 0. */
+void kv_values_set_database_count(struct kv_env *env, uint32_t count);
 
 /* Sets how much memory all databases together may use to remember the positions of large values
  * (value_positions.h). This makes reads much cheaper, but is useful only if the data are larger

@@ -28,6 +28,7 @@ struct values_kv {
     struct kv kv;
     struct kv *inner;
     struct kv_values_options options;
+    const _Atomic uint32_t *database_count; /* the present one, unlike that of `options` */
     struct blob_files files;
     struct value_positions *positions; /* shared by all databases of the environment */
     uint64_t number;                   /* identifies this database in `positions` */

@@ -138,7 +138,7 @@ static bool are_files_small(struct values_kv *self)
     uint64_t free_bytes = 0;
     return size < SMALL_SIZE_MAX &&
            disk->ops->free_space(disk, self->files.dir, &free_bytes) == DISK_OK &&
-           free_bytes / SMALL_SHARE / self->options.database_count >= size;
+           free_bytes / SMALL_SHARE / *self->database_count >= size;
 }
 
 /* Returns a file that must be rewritten after all, because free disk space has become scarce. The

@@ -222,7 +222,7 @@ bool bulk_loader_write_shards(struct bulk_loader *loader)
         return false;
     struct kv_env *leveldb = NULL, *values = NULL;
     if (options->kv == NULL) {
-        struct kv_values_options wanted = {.files_max = BLOB_FILES_SUM / options->shards + 1,
+        struct kv_values_options wanted = {.files_max = BLOB_FILES_SUM,
                                            .database_count = options->shards};
         random_fill(&wanted.seed, sizeof(wanted.seed));
         leveldb = kv_leveldb_new(options->disk, CACHE_SIZE);

@@ -384,7 +384,8 @@ static void copies_leave_scarce_space_to_a_merge_while_it_advances(void **state)
     assert_true(values_are_equal(fixture, NULL, NULL));
 }
 
-static size_t count_files_after_many_values(struct fixture *fixture, uint32_t files_max)
+static size_t count_files_after_many_values(struct fixture *fixture, uint32_t files_max,
+                                            uint32_t databases)
 {
     const struct kv_values_options own = {.value_size_min = LARGE,
                                           .file_size = FILE_SIZE,
@@ -396,6 +397,7 @@ static size_t count_files_after_many_values(struct fixture *fixture, uint32_t fi
     assert_int_equal(fixture->env->ops->destroy(fixture->env, DIR, &fixture->error), KV_OK);
     make_dir(fixture);
     assert_int_equal(open_values(fixture, true), KV_OK);
+    kv_values_set_database_count(fixture->env, databases);
     for (uint32_t i = 0; i < 2000; i += 5)
         assert_int_equal(write_keys(fixture, fixture->kv, i, i + 5, 'a', 300), KV_OK);
     return count_files(fixture);
@@ -403,8 +405,9 @@ static size_t count_files_after_many_values(struct fixture *fixture, uint32_t fi
 
 static void the_number_of_files_has_a_limit(void **state)
 {
-    assert_true(count_files_after_many_values(*state, 24) <= 12);
-    assert_true(count_files_after_many_values(*state, 0) > 50);
+    assert_true(count_files_after_many_values(*state, 24, 1) <= 12);
+    assert_true(count_files_after_many_values(*state, 768, 32) <= 12); /* after splits */
+    assert_true(count_files_after_many_values(*state, 0, 1) > 50);
 }
 
 /* A restarted process does not know how many values an earlier one has replaced or deleted. */
