@@ -36,10 +36,18 @@ static bool check_memory(struct side *target)
                        side_address(target));
 }
 
+static uint64_t count_replicas(struct side *target)
+{
+    if (!side_is_quoin(target))
+        return side_number(target, "connected_slaves");
+    uint64_t members = side_number(target, "members");
+    uint64_t placed = side_number(target, "placement_replicas");
+    return (placed != 0 && placed < members ? placed : members) - 1;
+}
+
 static bool check_replicas(struct side *target)
 {
-    uint64_t needed, count = side_is_quoin(target) ? side_number(target, "members") - 1
-                                                   : side_number(target, "connected_slaves");
+    uint64_t needed, count = count_replicas(target);
     return fence_read_replicas_min(target, &needed) &&
            (needed <= count ||
             failure_set(target->failure, TOOL_UNABLE,
