@@ -139,6 +139,7 @@ def test_info_counts_the_changes_that_are_not_flushed():
 
 
 @pytest.mark.quoin_only
+@pytest.mark.modes(remote=None)  # It reports only on the shards of the node.
 def test_info_shows_that_a_deleted_value_waits_for_the_sweep():
     with Server(flush_age_ms=600000) as server, server.client() as r:
         def count(field):

@@ -32,6 +32,7 @@ def filters_are_exact(server, keys):
     wait_for(look, what=f"filters of {keys} keys")
 
 
+@pytest.mark.modes(remote=None)  # It reports only on the shards of the node.
 def test_one_key_is_created_and_deleted_right_after_a_start():
     with Server(appendfsync="no") as server:
         for hard in (False, True):

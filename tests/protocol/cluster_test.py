@@ -66,6 +66,7 @@ def test_raft_refuses_invalid_arguments(r):
          ("RAFT NONSENSE", E("ERR unknown subcommand 'NONSENSE'. Try RAFT HELP.")))
 
 
+@pytest.mark.modes(remote=None)  # The keys are not in shard 0 there.
 def test_raft_snapshot_moves_the_mark_to_the_applied_index():
     with Server(flush_bytes="1gb", flush_age_ms=3600000, log_tail=0) as server, \
             server.client() as client:

@@ -1,11 +1,11 @@
 """Few file descriptors: clients are refused before the server itself has none left."""
 
 import os
+import re
 import resource
 
 import pytest
 
-from options import OPTIONS
 from quoin import Server, ask, free_port, same
 from resp import ConnectionClosed, Error
 
@@ -50,9 +50,10 @@ def test_idle_clients_cannot_take_the_files_that_the_server_needs():
         first = server.client()
         most = int(first("CONFIG", "GET", "maxclients")[1])
         # A member of a cluster also reserves descriptors for the links to other nodes.
-        least = (300 if server.companions else 500) - FILES_PER_SHARD * ((OPTIONS.shards or 1) - 1)
+        shards = int(server.info("raft")["shards"])
+        least = (280 if server.companions else 500) - FILES_PER_SHARD * (shards - 1)
         assert least < most < LIMIT, most
-        assert f"maxclients has been reduced from 10000 to {most}" in server.log(), server.log()
+        assert re.search(rf"maxclients has been reduced from \d+ to {most},", server.log())
         others = [server.client() for _ in range(1100)]
         refused = [text for text in map(said, others) if text != b"PONG"]
         same(len(refused), 1100 - (most - 1))

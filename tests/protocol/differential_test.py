@@ -17,7 +17,8 @@ from resp import typed
 pytestmark = pytest.mark.modes(memory_only="full", paged="first")
 
 FIRST_CASES = {"direct": 30, "paged": 5}
-MORE_CASES = {"direct": 170, "paged": 15, "memory_only": 60, "follower": 60, "shards": 25}
+MORE_CASES = {"direct": 170, "paged": 15, "memory_only": 60, "follower": 60, "shards": 25,
+              "remote": 25}
 
 
 @pytest.fixture(scope="module")

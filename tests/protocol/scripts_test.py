@@ -473,6 +473,7 @@ def test_a_script_is_killed_inside_of_library_functions_and_error_handlers():
 
 
 @pytest.mark.quoin_only
+@pytest.mark.modes(remote=None)  # FIRST is not in shard 0 there.
 def test_a_script_is_killed_while_one_call_converts_many_long_strings(r, s):
     ask(r, "CONFIG SET busy-reply-threshold 20", "OK")
     for call in ("math.max(unpack(t))", "string.char(unpack(t))"):
