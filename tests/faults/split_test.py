@@ -15,6 +15,7 @@ from all_types import Writing, same_data
 from cluster import BROKEN, Cluster
 from following import FakeMaster, full_sync
 from growth import SECONDS, check, check_counts, check_invalidations, fill, read_changes, working
+from links import BULK
 from quoin import Server, die_with_parent, parse_info, same, wait_for
 from references import newest
 from replica import catch_up, follow, wait_for_link
@@ -216,6 +217,24 @@ def test_a_node_that_has_missed_two_splits_catches_up_and_can_lead_the_children(
         for shard, number in itertools.product(range(3), (3, 4)):
             cluster.transfer(number, shard)
             check(cluster.client(number))
+
+
+def test_a_node_that_waits_for_a_snapshot_of_the_parent_serves_the_keys_of_the_child():
+    with Cluster(3, has_links=True, log_tail=0) as cluster:
+        cluster.transfer(1)
+        cluster.kill(3)
+        client = cluster.client(1)
+        fill(client)
+        last = int(cluster.shard(1)["last"])
+        wait_for(lambda: client("RAFT", "SNAPSHOT") and int(cluster.shard(1)["base"]) >= last)
+        for number in (1, 2):
+            cluster.links.cut_channel(number, 3, BULK)
+        cluster.start(3)
+        lagging = cluster.client(3)
+        same(lagging("SET", "before", "v"), b"OK")
+        split(client, 0)
+        same({lagging("SET", f"after:{at}", "v") for at in range(20)}, {b"OK"})
+        assert int(cluster.shard(3)["applied"]) < last
 
 
 @pytest.mark.parametrize("nodes", [1, 3])

@@ -14,7 +14,7 @@
 #include "raft/group/remote.h"
 #include "raft/group/split.h"
 
-enum { COMPLETE_US = 1000 * 1000 };
+enum { COMPLETE_US = 1000 * 1000, TABLE_DELAY_US = 200 * 1000 };
 enum report_flag { IS_COMPLETE = 1, HOLDS_SHARDS = 2, IS_SICK = 4 };
 
 #define SIZE_LIMIT (UINT64_C(1) << 56) /* The sum of all nodes does not overflow (L11). */
@@ -24,6 +24,7 @@ struct known_node {
     struct node_report report;
     uint32_t shard_count; /* that it knows; 0: there was no report on this link */
     bool needs_all;       /* a complete report */
+    uint32_t sent_count;  /* the shards of the last RPC_SLOT_TABLE on this link */
 };
 
 struct known_shard {
@@ -42,6 +43,7 @@ struct shard_directory {
     uint32_t shard_count; /* in the last reports */
     uint32_t placed_count;
     uint64_t complete_us, changes_us; /* when they were sent, in microseconds since boot */
+    uint64_t table_due_us;            /* for send_table */
     struct slot_table table;
 };
 
@@ -209,12 +211,39 @@ static bool is_complete_report_due(const struct shard_directory *directory)
            directory->options->now->boot_us - directory->complete_us >= COMPLETE_US;
 }
 
+/* A node that lags in the parent could otherwise route no request until it has caught up. The
+ * others apply the split entry during the delay, and so clone at once. */
+static void send_table(struct shard_directory *directory)
+{
+    const struct placement_options *options = directory->options;
+    uint32_t count = options->replicas->shard_count;
+    if (count == options->config->shards || options->rpc == NULL)
+        return;
+    if (directory->shard_count != count)
+        directory->table_due_us = options->now->boot_us + TABLE_DELAY_US;
+    directory->shard_count = count;
+    if (options->now->boot_us < directory->table_due_us)
+        return;
+    directory->table_due_us = options->now->boot_us + TABLE_DELAY_US;
+    struct buf table = {0};
+    slot_table_append(&table, slot_map_table(options->slot_map));
+    for (size_t i = 0; i < rpc_node_count(options->rpc); i++) {
+        struct known_node *to = find_linked_node(directory, rpc_node_at(options->rpc, i));
+        if (to->sent_count < count &&
+            rpc_send(options->rpc, to->id, RPC_SLOT_TABLE, buf_bytes(&table)))
+            to->sent_count = count;
+    }
+    buf_free(&table);
+}
+
 void shard_directory_send(struct shard_directory *directory)
 {
     const struct rpc *rpc = directory->options->rpc;
     uint64_t now_us = directory->options->now->boot_us;
-    if (!directory->is_on)
+    if (!directory->is_on) {
+        send_table(directory);
         return;
+    }
     shard_directory_turn_on(directory);
     bool is_for_all = is_complete_report_due(directory), is_complete = is_for_all;
     for (size_t i = 0; i < RPC_NODES_MAX; i++)
@@ -300,6 +329,13 @@ static bool read_table(struct shard_directory *directory, struct bytes encoded)
     return true;
 }
 
+static enum rpc_outcome receive_table(void *ctx, const struct rpc_message *request,
+                                      struct buf *answer)
+{
+    (void)answer;
+    return read_table(ctx, request->payload) ? RPC_ANSWERED : RPC_MALFORMED;
+}
+
 static enum rpc_outcome receive_report(void *ctx, const struct rpc_message *request,
                                        struct buf *answer)
 {
@@ -351,10 +387,12 @@ struct shard_directory *shard_directory_new(const struct placement_options *opti
 {
     static const struct rpc_handler handler = {
         .name = "Placement", .on_request = receive_report, .on_link = handle_link};
+    static const struct rpc_handler of_table = {.name = "Placement", .on_request = receive_table};
     struct shard_directory *directory = mem_zero(sizeof(*directory));
     directory->options = options;
     directory->shards = stable_array_new(SHARD_SET_MAX, sizeof(*directory->shards));
     rpc_register(options->rpc, RPC_DIRECTORY, &handler, directory);
+    rpc_register(options->rpc, RPC_SLOT_TABLE, &of_table, directory);
     return directory;
 }
 

@@ -3,7 +3,8 @@
  * it leads (raft/group/remote.h). base/net/PEER.md has the encoding.
  *
  * A complete report is sent on each new link, after each change of a leadership, and every second.
- * In between, the shards that have applied entries are announced every DIRECTORY_CHANGES_US. */
+ * In between, the shards that have applied entries are announced every DIRECTORY_CHANGES_US. While
+ * the directory is off, a node sends only its slot table, after a split. */
 #pragma once
 
 #include "base/codec/split_rows.h"

@@ -16,26 +16,27 @@ enum { RPC_NODES_MAX = 96 }; /* maximum number of linked nodes */
 
 /* The numbers are part of the format. base/net/PEER.md describes each request and its answer. */
 enum rpc_kind {
-    RPC_FORM = 1,       /* raft/membership/formation.h */
-    RPC_SYNC_MODE = 2,  /* raft/membership/reports.c */
-    RPC_PUBSUB = 3,     /* server/pubsub/exchange.h */
-    RPC_TLS_PORT = 4,   /* raft/membership/reports.c */
-    RPC_CATALOG = 5,    /* exec/catalog/confirmation.h */
-    RPC_FORWARD = 6,    /* router/forward/links.h */
-    RPC_READ_INDEX = 7, /* node/read_index.c */
-    RPC_VERSION = 8,    /* raft/membership/upgrade.h */
-    RPC_KILL = 12,      /* server/request/script_kill.h */
-    RPC_WATERMARK = 13, /* ops/cut/watermarks.h */
-    RPC_OBSERVE = 14,   /* ops/observe/observe.c */
-    RPC_SENTINEL = 15,  /* ops/sentinel/monitor.h */
-    RPC_KEY_USES = 16,  /* exec/warm/leader_uses.h */
-    RPC_TXN = 17,       /* exec/txn/wire.h */
-    RPC_CONTACT = 20,   /* raft/health/broken_link.c */
-    RPC_SPACE = 21,     /* raft/health/voter_space.c */
-    RPC_DIRECTORY = 22, /* ops/placement/directory.h */
-    RPC_MOVE = 23,      /* ops/placement/placement.c */
-    RPC_VIEW = 24,      /* ops/cut/served_views.h */
-    RPC_LOG = 25,       /* ops/archive/served_readers.c */
+    RPC_FORM = 1,        /* raft/membership/formation.h */
+    RPC_SYNC_MODE = 2,   /* raft/membership/reports.c */
+    RPC_PUBSUB = 3,      /* server/pubsub/exchange.h */
+    RPC_TLS_PORT = 4,    /* raft/membership/reports.c */
+    RPC_CATALOG = 5,     /* exec/catalog/confirmation.h */
+    RPC_FORWARD = 6,     /* router/forward/links.h */
+    RPC_READ_INDEX = 7,  /* node/read_index.c */
+    RPC_VERSION = 8,     /* raft/membership/upgrade.h */
+    RPC_KILL = 12,       /* server/request/script_kill.h */
+    RPC_WATERMARK = 13,  /* ops/cut/watermarks.h */
+    RPC_OBSERVE = 14,    /* ops/observe/observe.c */
+    RPC_SENTINEL = 15,   /* ops/sentinel/monitor.h */
+    RPC_KEY_USES = 16,   /* exec/warm/leader_uses.h */
+    RPC_TXN = 17,        /* exec/txn/wire.h */
+    RPC_CONTACT = 20,    /* raft/health/broken_link.c */
+    RPC_SPACE = 21,      /* raft/health/voter_space.c */
+    RPC_DIRECTORY = 22,  /* ops/placement/directory.h */
+    RPC_MOVE = 23,       /* ops/placement/placement.c */
+    RPC_VIEW = 24,       /* ops/cut/served_views.h */
+    RPC_LOG = 25,        /* ops/archive/served_readers.c */
+    RPC_SLOT_TABLE = 26, /* ops/placement/directory.h */
 };
 
 /* Identifies a request. Its answer has the same id. */
