@@ -548,8 +548,12 @@ static void op_seek(struct kv_iterator *iterator, struct bytes from)
     iterator->err = read_err(iterator->owner);
     if (iterator->err != KV_OK)
         return;
-    iterator->at = position_of(iterator->owner->database, from);
+    const struct database *database = iterator->owner->database;
+    iterator->at = position_of(database, from);
     skip_deleted(iterator);
+    iterator->owner->env->counts.missed_seeks +=
+        iterator->at == database->count ||
+        !bytes_equal(key_of(database->records[iterator->at]), from);
 }
 
 static bool op_row(struct kv_iterator *iterator, struct bytes *key, struct bytes *value)

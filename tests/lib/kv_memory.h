@@ -68,8 +68,9 @@ bool kv_memory_damage(struct kv_env *env, const char *path);
 
 struct kv_memory_counts {
     uint64_t opens;
-    uint64_t writes; /* batches that became durable */
-    uint64_t reads;  /* gets and seeks */
+    uint64_t writes;       /* batches that became durable */
+    uint64_t reads;        /* gets and seeks */
+    uint64_t missed_seeks; /* of absent keys; LevelDB then passes all deleted rows that follow */
 };
 struct kv_memory_counts kv_memory_counts(const struct kv_env *env);
 

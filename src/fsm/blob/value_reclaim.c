@@ -42,7 +42,9 @@ enum {
 };
 
 /* Finds keys in LevelDB. The keys of a block ascend. An iterator is fastest while they are close
- * together. Otherwise single lookups are, because they skip most tables, and no deleted rows. */
+ * together. Otherwise single lookups are, because they skip most tables, and no deleted rows.
+ * The iterator seeks only keys that exist: after the sweep of a split, a seek of a deleted key
+ * would pass millions of others, again for each block. */
 struct finder {
     struct kv *kv;
     struct kv_iterator *iterator;
@@ -55,12 +57,10 @@ struct finder {
 };
 
 /* Returns false if the key is too far away. */
-static bool move_to_key(struct finder *finder, struct bytes wanted)
+static bool step_to_key(struct finder *finder, struct bytes wanted)
 {
     const struct kv_ops *ops = finder->kv->ops;
     struct bytes key, value;
-    if (finder->last.size == 0 || bytes_compare(finder->last, wanted) >= 0)
-        ops->seek(finder->iterator, wanted);
     finder->last = wanted;
     for (int i = 0; i < STEPS_MAX; i++) {
         if (!ops->row(finder->iterator, &key, &value) || bytes_compare(key, wanted) >= 0)
@@ -77,13 +77,19 @@ static bool find_row(struct finder *finder, struct bytes wanted, struct bytes *v
 {
     const struct kv_ops *ops = finder->kv->ops;
     struct bytes key;
-    if (finder->lookups_left == 0 && move_to_key(finder, wanted))
+    if (bytes_compare(finder->last, wanted) >= 0)
+        finder->last = (struct bytes){0};
+    if (finder->last.size > 0 && step_to_key(finder, wanted))
         return ops->row(finder->iterator, &key, value) && bytes_equal(key, wanted);
     bool exists = false;
-    finder->lookups_left--;
+    finder->lookups_left -= finder->lookups_left > 0;
     buf_clear(&finder->value);
     if (finder->err == KV_OK)
         finder->err = ops->get(finder->kv, NULL, wanted, &finder->value, &exists, finder->error);
+    if (exists && finder->lookups_left == 0) {
+        ops->seek(finder->iterator, wanted);
+        finder->last = wanted;
+    }
     *value = buf_bytes(&finder->value);
     return exists;
 }

@@ -428,6 +428,21 @@ static void values_that_died_before_a_restart_are_freed(void **state)
     assert_true(count_files(fixture) <= 1);
 }
 
+static void freeing_a_file_seeks_no_deleted_key(void **state)
+{
+    struct fixture *fixture = *state;
+    for (uint32_t i = 0; i < KEYS; i += 5)
+        write_both(fixture, i, i + 5, 'a', 300);
+    struct kv_batch *batch = fixture->kv->ops->batch_new(fixture->kv);
+    for (uint32_t i = 0; i < KEYS - 1; i++)
+        delete (fixture->kv, batch, i);
+    assert_int_equal(write_and_free(fixture, fixture->kv, batch), KV_OK);
+    uint64_t before = kv_memory_counts(fixture->below).missed_seeks;
+    reclaim_all(fixture);
+    assert_true(count_files(fixture) <= 2);
+    assert_int_equal(kv_memory_counts(fixture->below).missed_seeks, before);
+}
+
 static void a_snapshot_keeps_the_files_that_it_needs(void **state)
 {
     struct fixture *fixture = *state;
@@ -632,6 +647,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(copies_leave_scarce_space_to_a_merge_while_it_advances,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(the_number_of_files_has_a_limit, setup, teardown),
+        cmocka_unit_test_setup_teardown(freeing_a_file_seeks_no_deleted_key, setup, teardown),
         cmocka_unit_test_setup_teardown(values_that_died_before_a_restart_are_freed, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_snapshot_keeps_the_files_that_it_needs, setup, teardown),
