@@ -226,7 +226,8 @@ static void add_replica(struct planner *planner, uint32_t id, uint32_t at)
     planner->load[at] += weight_of(shard);
     if (count_of(shard->members) >= planner->view->replicas)
         planner->load[choose_surplus(planner, shard->members | bit(at))] -= weight_of(shard);
-    if (planner->arrivals[at] >= PLANNER_ARRIVALS_MAX) {
+    bool is_repair = count_of(shard->members & ~planner->dead) < planner->view->replicas;
+    if (planner->arrivals[at] >= (is_repair ? PLANNER_ARRIVALS_MAX : 1)) {
         planner->plan->is_waiting = true;
         return;
     }

@@ -14,7 +14,9 @@
 
 enum {
     PLANNER_NODES_MAX = 64,
-    PLANNER_ARRIVALS_MAX = 2,    /* replicas that one node receives at a time */
+    /* Missing replicas that one node receives at a time. It receives the others one after the
+     * other, because clients need the disks and processors, too. */
+    PLANNER_ARRIVALS_MAX = 2,
     PLANNER_SHARDS_PER_NODE = 4, /* Shards are split until each node can lead so many. */
 };
 

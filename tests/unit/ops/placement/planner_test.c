@@ -149,6 +149,19 @@ static void dead_nodes_are_replaced_unless_many_are_silent(void **state)
     check_zones(3);
 }
 
+static void only_missing_replicas_arrive_together(void **state)
+{
+    (void)state;
+    make_cluster(4, 4, 100 * GIB);
+    settle();
+    view.nodes[0].is_leaving = true;
+    planner_plan(&view, &plan);
+    assert_int_equal(plan.order_count, 3);
+    view.nodes[0].contact = PLANNER_DEAD;
+    planner_plan(&view, &plan);
+    assert_int_equal(plan.order_count, 3 * PLANNER_ARRIVALS_MAX);
+}
+
 static void a_split_and_a_removal_need_room(void **state)
 {
     (void)state;
@@ -171,6 +184,7 @@ int main(void)
         cmocka_unit_test(drawn_clusters_settle_with_their_replicas_in_different_zones),
         cmocka_unit_test(a_new_node_receives_only_its_share_in_proportion_to_its_disk),
         cmocka_unit_test(dead_nodes_are_replaced_unless_many_are_silent),
+        cmocka_unit_test(only_missing_replicas_arrive_together),
         cmocka_unit_test(a_split_and_a_removal_need_room),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
