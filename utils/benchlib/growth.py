@@ -66,7 +66,7 @@ def set_rate(cluster):
 
 def calm_down(cluster):
     wait_for(lambda: total(cluster, "sweeps_pending") == 0, PATIENCE, "the sweeps")
-    cluster.wait_until_stored()
+    cluster.wait_until_stored(PATIENCE)
 
 
 def grow(cluster):
@@ -90,10 +90,12 @@ def split_row(what, cluster):
         leader = cluster.leader()
         wait_ms = longest_wait_ms(cluster, cluster.followers(leader), lambda: cluster.kill(leader))
         cluster.start(leader)
+        cluster.wait_until_stored(PATIENCE)
         return wait_ms
 
     def split_ms():
         load(cluster[1], SIZE // VALUE // 2, VALUE)  # The replicas have much to flush.
+        cluster.wait_until_stored(PATIENCE)  # A node that the load has left behind refuses clients.
         return longest_wait_ms(cluster, (1, 2, 3), lambda: split(cluster))
     compare_row(what, "ms", "≤ 1", failover_ms, split_ms)
 
