@@ -20,7 +20,6 @@
 #include "node/internal.h"
 #include "ops/cluster/cluster_state.h"
 #include "raft/group/openings.h"
-#include "raft/group/remote.h"
 #include "raft/group/split.h"
 #include "raft/peers/peers_metrics.h"
 #include "raft/snapshot/snapshot_metrics.h"

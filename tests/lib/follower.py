@@ -20,9 +20,9 @@ from resp import Client, ConnectionClosed, Error
 FRONT = 1
 LEADER_SECONDS = 30
 # What names a resource of one process; the other nodes start without it.
-OF_ONE_PROCESS = ("holds-shards", "port", "unixsocket", "tls-port", "http-port", "sqs-port", "sqs-tls",
+OF_ONE_PROCESS = ("port", "unixsocket", "tls-port", "http-port", "sqs-port", "sqs-tls",
                   "pidfile", "logfile", "bind", "daemonize",
-                  "supervised", "syslog-enabled")
+                  "supervised", "syslog-enabled", "holds-shards")
 
 
 class BuildsCluster(BaseException):

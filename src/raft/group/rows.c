@@ -134,7 +134,7 @@ bool shard_has_lost_rows(const struct shard *shard)
 
 bool shard_awaits_first_rows(const struct shard *shard)
 {
-    return shard->is_child && shard->has_lost_rows && shard_log_start(shard) == 0;
+    return shard->is_child && shard->has_lost_rows && raft_base_index(shard->raft) == 0;
 }
 
 bool shard_has_other_voters(const struct shard *shard)

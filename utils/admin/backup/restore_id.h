@@ -4,7 +4,7 @@
 #pragma once
 
 #include "base/util/assert.h"
-#include "base/util/buf.h"
+#include "base/util/bytes.h"
 
 struct restore_id {
     uint64_t seed, hash_secret; /* see struct bulk_loader_options */
