@@ -147,7 +147,15 @@ def check_invalidations(cache, writer, keys):
 
 
 def holders(cluster):
-    """For each shard, the nodes that its leader reports as voters. An empty set: no leader."""
+    """For each shard, the nodes that its leader reports as voters.
+
+    The leaders are balanced also after the replicas have settled. The nodes are queried one after
+    the other, so during a transfer none of them may report itself as the leader."""
+    return wait_for(lambda: all(found := query_holders(cluster)) and found, SECONDS,
+                    "a leader of each shard")
+
+
+def query_holders(cluster):
     infos = {number: cluster.info(number, "raft") or {} for number in cluster.running()}
     found = [set() for _ in range(max(int(info.get("shards", 0)) for info in infos.values()))]
     for number, info in infos.items():

@@ -411,7 +411,9 @@ def test_queues_count_for_maxdata_but_are_never_evicted():
             if isinstance(reply, Error):
                 break
         assert reply.startswith(b"OOM ") and count > 10, (count, reply)
-        same((r3("EXISTS", "key"), len(drain(r3, "q"))), (0, count))
+        # If another node leads the key's shard, it evicts when it has applied the messages.
+        wait_for(lambda: r3("EXISTS", "key") == 0, PATIENCE)
+        same(len(drain(r3, "q")), count)
         wait_for(lambda: r3("SET", "key", "v") == b"OK", PATIENCE)
 
 
