@@ -17,7 +17,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 PARTS = ["throughput", "fsync", "new", "volatile", "mixed", "types", "bursts", "memory", "density",
          "elements", "restart", "import", "beyond", "disk", "large", "hits", "amplification",
          "queue", "sqs", "pubsub", "cluster", "replicas", "forward", "iothreads", "backup",
-         "watching", "warm", "shards", "growth", "setups"]
+         "watching", "warm", "shards", "growth", "instructions", "setups"]
 LONG_PARTS = ["hour"]  # measured only if --only names them
 
 
@@ -30,6 +30,8 @@ def read_options():
     parser.add_argument("--row", default="", help="only rows with this text in their name")
     parser.add_argument("--seconds", type=float,
                         help="of load: for each sample of queue and backup, for all of hour")
+    parser.add_argument("--baseline", metavar="PROGRAM",
+                        help="an earlier quoin-server, for the part instructions")
     parser.add_argument("--json", metavar="FILE", help="keep all samples there")
     parser.add_argument("--chart", metavar="FILE", help="draw the rates beside the peers as SVG")
     return parser.parse_args()

@@ -20,7 +20,6 @@ VALUE = 1000
 SPLIT_SIZE = (200 if QUICK else 2000) * MIB
 SIZE = (60 if QUICK else 400) * MIB  # of the data in all other rows
 PATIENCE = 1200
-LOAD = f"-t set -d {VALUE} -r {SIZE // VALUE} -c 10".split()
 DIRECTIVES = {"appendfsync": "always", "maxmemory": "256mb", "balance_leaders": "no"}
 
 
@@ -50,17 +49,18 @@ def total(cluster, field):
     return sum(int(cluster.info(number)[field]) for number in cluster.running())
 
 
-def set_rate(cluster):
+def set_rate(cluster, clients=10):
     """Of all nodes together. The first one is measured, and the others get the same load."""
+    words = f"-t set -d {VALUE} -r {SIZE // VALUE} -c {clients}".split()
     first, *others = (cluster[number] for number in cluster.running())
     with contextlib.ExitStack() as stack:
         for one in others:
             stack.callback(stack.enter_context(subprocess.Popen(
-                benchmark_words(one, LOAD, 10 ** 9), stdout=subprocess.DEVNULL,
+                benchmark_words(one, words, 10 ** 9), stdout=subprocess.DEVNULL,
                 preexec_fn=die_with_parent)).kill)
         begin, before = time.monotonic(), total(cluster, "total_commands_processed")
         while time.monotonic() < begin + 2 * SAMPLE_SECONDS:
-            sample(first, LOAD, 300)
+            sample(first, words, 300)
         return (total(cluster, "total_commands_processed") - before) / (time.monotonic() - begin)
 
 
@@ -146,7 +146,7 @@ def moves():
         giver, taker = (1, 4) if 1 in holders(placed)[1] else (4, 1)
         for number, value in ((taker, "yes"), (giver, "no")):
             assert placed.client(number)("CONFIG", "SET", "holds-shards", value) == b"OK"
-        return lambda: not any(giver in nodes or not nodes for nodes in holders(placed)[1:])
+        return lambda: not any(giver in nodes for nodes in holders(placed)[1:])
 
     def move_s():
         wait_until_placed(placed, PATIENCE)
@@ -181,10 +181,10 @@ def disk_mb(cluster):
                for shard in range(cluster.shard_count)) / len(cluster.servers) / MIB
 
 
-def node_us(cluster):
+def node_us(cluster, clients=10):
     servers = list(cluster.servers.values())
     before, count = total_ns(servers), total(cluster, "total_commands_processed")
-    set_rate(cluster)
+    set_rate(cluster, clients)
     count = total(cluster, "total_commands_processed") - count
     return (total_ns(servers) - before) / 1000 / count / len(servers)
 
@@ -218,6 +218,8 @@ def nine_nodes():
         for what, unit, target, measure in [
                 ("disk of a node, without its log", "MB", "≤ 0.45", disk_mb),
                 ("processor time of a node for each SET of the cluster", "µs", "≤ 0.5", node_us),
+                ("the same with one client at each node", "µs", "≤ 0.5",
+                 lambda cluster: node_us(cluster, 1)),
                 ("backup", "MB/s", "≥ 0.6", backup_rate), ("CHANGES", "/s", "≥ 0.6", changes_rate)]:
             compare_row(what, unit, target, lambda: measure(three), lambda: measure(nine))
 
