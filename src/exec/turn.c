@@ -33,6 +33,7 @@
 #include "exec/txn/wire.h"
 #include "exec/warm/warm.h"
 #include "router/forward/origin.h"
+#include "exec/state/counters.h"
 
 enum { EMPTY_ENTRY_SIZE = 128 }; /* in the WAL, with the header of a batch, at most */
 
@@ -76,6 +77,7 @@ void exec_begin_turn(struct exec *exec, struct turn_time now)
     ASSERT(exec->env.context == NULL);
     exec_set_time(exec, now);
     activity_count_turn(exec);
+    exec->activity.data_size = counters_data_size(exec);
     exec_update_request_budget(exec);
     loader_allow_reads_now(exec);
     remote_waiters_drop_late(exec);

@@ -35,7 +35,7 @@ bool fsm_is_busy(const struct fsm *fsm)
 
 bool fsm_is_flushed(const struct fsm *fsm)
 {
-    return store_flushed(fsm->store).applied_index == store_applied(fsm->store).applied_index;
+    return store_flushed_index(fsm->store) == store_applied_index(fsm->store);
 }
 
 bool fsm_is_flushed_or_held(const struct fsm *fsm)
@@ -111,7 +111,7 @@ static void end_flush(struct job *job)
         fsm->oldest_ms = fsm->frozen_ms;
     fsm->frozen_ms = 0;
     fsm->has_flush_error = err != STORE_OK;
-    ASSERT(err != STORE_OK || store_flushed(fsm->store).applied_index == fsm->flush.applied_index);
+    ASSERT(err != STORE_OK || store_flushed_index(fsm->store) == fsm->flush.applied_index);
 }
 
 static void freeze_rows_when_due(struct fsm *fsm, const struct fsm_flush_policy *policy,
@@ -137,7 +137,7 @@ static void submit_flush_when_synced(struct fsm *fsm, const struct fsm_flush_pol
                                      uint64_t wal_synced_index, struct worker *worker)
 {
     ASSERT(fsm->flush_state == FSM_FLUSH_FROZEN); /* L2: at most one flush at a time */
-    ASSERT(fsm->flush.applied_index <= store_applied(fsm->store).applied_index);
+    ASSERT(fsm->flush.applied_index <= store_applied_index(fsm->store));
     if (fsm->flush.applied_index > wal_synced_index && !NODE_MUTANT(flush_ahead_of_log))
         return;
     /* The one thread of the worker keeps flushes and maintenance apart. */

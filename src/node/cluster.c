@@ -413,7 +413,7 @@ static void handle_raft_output(struct node *node, uint32_t id)
         uint64_t wanted[RAFT_MEMBERS_MAX];
         size_t wanted_count = ready.install_count;
         ASSERT(wanted_count <= RAFT_MEMBERS_MAX);
-        memcpy(wanted, ready.installs, sizeof(wanted));
+        memcpy(wanted, ready.installs, wanted_count * sizeof(*wanted));
         shard_write_raft_output(node_shard(node, id), &ready);
         for (size_t i = 0; i < wanted_count; i++)
             snapshots_send(node->snapshots, id, wanted[i]);
@@ -452,19 +452,18 @@ void node_flush_late_messages(struct node *node)
 
 /* ---- leaders ---- */
 
-/* Writes the address to which clients are redirected, or "" if it is unknown. If the leader is not
+/* Writes the address to which clients are redirected, unless it is unknown. If the leader is not
  * in this node's log yet, its address is taken from the link to it. */
 static void find_client_address(const struct node *node, uint32_t id, uint64_t leader,
                                 char out[static PEERS_HOST_SIZE + 8])
 {
     /* A node that redirected clients to itself would send them in a circle. */
-    ASSERT(id < node->replicas.shard_count && leader != node_id(node));
+    ASSERT(id < node->replicas.shard_count && leader != 0 && leader != node_id(node));
     const struct member *member = members_find(shard_members(node_shard(node, id)), leader);
     struct peers_status status;
-    out[0] = 0;
     if (member != NULL && member->host[0] != 0)
         (void)snprintf(out, PEERS_HOST_SIZE + 8, "%s:%u", member->host, member->port);
-    else if (leader != 0 && node->peers != NULL && peers_status(node->peers, leader, &status) &&
+    else if (node->peers != NULL && peers_status(node->peers, leader, &status) &&
              status.member.client_port != 0)
         (void)snprintf(out, PEERS_HOST_SIZE + 8, "%s:%u", status.member.host,
                        status.member.client_port);
@@ -484,7 +483,9 @@ static void report_leader_to_exec(struct node *node, uint32_t id)
     if (leader == published->leader && version == published->members_version && leader != 0)
         return;
     char address[PEERS_HOST_SIZE + 8];
-    find_client_address(node, id, leader, address);
+    address[0] = 0;
+    if (leader != 0)
+        find_client_address(node, id, leader, address);
     leader_set_address(node->exec, id, address);
     published->leader = address[0] == 0 ? 0 : leader;
     published->members_version = version;
@@ -558,7 +559,8 @@ void node_update_cluster(struct node *node)
                                                       !node->config->accept_partial_transactions);
     /* Without links there is no other member, but the child of a split still needs its clone. */
     if (node->peers == NULL) {
-        snapshots_step(node->snapshots, node->now.boot_us, &node->limits.snapshots);
+        if (node->replicas.shard_count > 1)
+            snapshots_step(node->snapshots, node->now.boot_us, &node->limits.snapshots);
         return;
     }
     refuse_clients_beside_rival(node);
@@ -628,7 +630,7 @@ bool node_limit_clock_skew(struct node *node)
     uint64_t median;
     uint64_t skew = (uint64_t)node->config->clock_skew_max_ms * 1000;
     uint64_t wall = node->now.wall_us;
-    if (NODE_MUTANT(clocks_are_not_compared))
+    if (node_is_alone(node) || NODE_MUTANT(clocks_are_not_compared))
         return true;
     if (!compute_median_clock(node, wall, &median))
         return false;

@@ -34,14 +34,12 @@ static void update_limits(struct node *node)
     exec_set_limits(node->exec, limits_for_exec(&node->limits, node->options.long_work_min));
 }
 
-/* Returns false if the shard has no table with more shards than *table. */
-static bool take_newer_table(const struct shard *shard, struct slot_table *table)
+static struct slot_table decode_table(const struct shard *shard)
 {
-    if (shard_slots_version(shard) <= table->shard_count)
-        return false;
-    bool is_valid = slot_table_decode(shard_slot_table(shard), table);
+    struct slot_table table;
+    bool is_valid = slot_table_decode(shard_slot_table(shard), &table);
     ASSERT(is_valid); /* The store has checked the row. */
-    return true;
+    return table;
 }
 
 static void grow_to_table(struct node *node, const struct slot_table *table)
@@ -82,13 +80,18 @@ static bool leads_parent_of(const struct node *node, const struct slot_table *ta
     return false;
 }
 
+/* Not inlined, because each turn would pay for the large stack frame. */
+static __attribute__((noinline)) void grow_to_table_of(struct node *node, const struct shard *shard)
+{
+    struct slot_table table = decode_table(shard);
+    grow_to_table(node, &table);
+}
+
 void node_follow_splits(struct node *node)
 {
     ACTIVE_SET_FOR_EACH(&node->replicas, id) {
-        struct slot_table table;
-        table.shard_count = node->replicas.shard_count;
-        if (take_newer_table(node_shard(node, id), &table))
-            grow_to_table(node, &table);
+        if (shard_slots_version(node_shard(node, id)) > node->replicas.shard_count)
+            grow_to_table_of(node, node_shard(node, id));
     }
     const struct slot_table *reported = placement_slot_table(node->placement);
     if (reported->shard_count > node->replicas.shard_count && !leads_parent_of(node, reported))
@@ -103,8 +106,10 @@ bool node_restore_slot_table(struct node *node, struct buf *error)
 {
     struct replicas *replicas = &node->replicas;
     struct slot_table table = *slot_map_table(&node->slot_map);
-    REPLICAS_FOR_EACH(replicas, id)
-        (void)take_newer_table(node_shard(node, id), &table);
+    REPLICAS_FOR_EACH(replicas, id) {
+        if (shard_slots_version(node_shard(node, id)) > table.shard_count)
+            table = decode_table(node_shard(node, id));
+    }
     slot_map_set_table(&node->slot_map, &table);
     /* Such a child has no rows, which would name it. It returns when its split is applied again. */
     while (replicas->shard_count > table.shard_count)

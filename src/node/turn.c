@@ -209,7 +209,8 @@ static void flush_shards(struct node *node)
     bool is_wanted = is_last || exec_wants_flush(node->exec) || pace == STORE_PACE_SCARCE;
     if (is_wanted || is_long)
         active_set_request_turn_of_all(node->replicas.active_set);
-    struct fsm_flush_policy policy = limits_for_flush(limits, counters_data_size(node->exec));
+    struct fsm_flush_policy policy =
+        limits_for_flush(limits, counters_data_size_before_turn(node->exec));
     policy.deletes_lack_room = health_do_deletes_lack_room(node->health);
     policy.pace = pace;
     policy.is_last = is_last;

@@ -15,6 +15,8 @@ enum { PREFIX = 'r', VALUE_HEAD_SIZE = 4 };
 struct catalog {
     struct hash_index by_key;
     struct list all; /* every struct catalog_entry, in the order of creation */
+    /* For each kind. Each turn looks for entries that seldom exist, and then needs no digest. */
+    uint32_t entry_counts[UINT8_MAX + 1];
     /* Each struct catalog_entry that an applied entry has changed and that catalog_take_next_change
      * has not returned yet. */
     struct list changed;
@@ -39,6 +41,7 @@ static void entry_free(struct catalog *catalog, struct catalog_entry *entry)
 {
     ASSERT(!list_is_empty(&entry->link));
     hash_index_remove(&catalog->by_key, &entry->by_key);
+    catalog->entry_counts[catalog_kind(entry)]--;
     list_remove(&entry->link);
     list_remove(&entry->changed_link);
     buf_free(&entry->name);
@@ -100,7 +103,17 @@ static struct catalog_entry *find_or_add_entry(struct catalog *catalog,
     list_init(&entry->changed_link);
     list_push_back(&catalog->all, &entry->link);
     hash_index_add(&catalog->by_key, &entry->by_key, hash_catalog_key(key));
+    catalog->entry_counts[catalog_kind(entry)]++;
     return entry;
+}
+
+static const struct catalog_entry *find_by_name(const struct catalog *catalog,
+                                                enum catalog_kind kind, struct bytes name)
+{
+    if (catalog->entry_counts[kind] == 0)
+        return NULL;
+    struct catalog_key key = compute_key((uint8_t)kind, name);
+    return find_entry(catalog, &key);
 }
 
 static bool exists_in_newest_state(const struct catalog_entry *entry)
@@ -122,8 +135,7 @@ struct bytes catalog_entry_newest_data(const struct catalog_entry *entry)
 bool catalog_find(const struct catalog *catalog, enum catalog_kind kind, struct bytes name,
                   struct bytes *data)
 {
-    struct catalog_key key = compute_key((uint8_t)kind, name);
-    const struct catalog_entry *entry = find_entry(catalog, &key);
+    const struct catalog_entry *entry = find_by_name(catalog, kind, name);
     if (entry == NULL || !exists_in_newest_state(entry))
         return false;
     *data = catalog_entry_newest_data(entry);
@@ -133,8 +145,7 @@ bool catalog_find(const struct catalog *catalog, enum catalog_kind kind, struct 
 bool catalog_find_applied(const struct catalog *catalog, enum catalog_kind kind, struct bytes name,
                           struct bytes *data)
 {
-    struct catalog_key key = compute_key((uint8_t)kind, name);
-    const struct catalog_entry *entry = find_entry(catalog, &key);
+    const struct catalog_entry *entry = find_by_name(catalog, kind, name);
     if (entry == NULL || !entry->exists)
         return false;
     *data = buf_bytes(&entry->data);

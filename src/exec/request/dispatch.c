@@ -428,8 +428,8 @@ static struct request *next_finished_request(struct exec *exec)
  * transaction whose leaders are on this node needs a new turn only to wait for a log entry. */
 static bool has_ready_request(struct exec *exec)
 {
-    if (list_is_empty(&exec->queues.ready))
-        (void)txn_wire_deliver(exec->txn_wire);
+    if (list_is_empty(&exec->queues.ready) && txn_wire_has_input(exec->txn_wire))
+        txn_wire_deliver(exec->txn_wire);
     return !list_is_empty(&exec->queues.ready);
 }
 

@@ -32,6 +32,7 @@ struct exec_activity {
     uint64_t turn;           /* counts the turns, from 1 on */
     uint64_t visits;         /* how often a turn has visited a shard */
     struct shard_sizes sums; /* of shard_activity.sizes */
+    uint64_t data_size;      /* see counters_data_size_before_turn */
 };
 
 /* From now on, each shard gets the time of exec->now before it is used. */

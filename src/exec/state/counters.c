@@ -57,6 +57,11 @@ uint64_t counters_data_size(const struct exec *exec)
     return activity_sum_of_sizes(exec, SHARD_SIZE_DATA, loan_shard_data_size);
 }
 
+uint64_t counters_data_size_before_turn(const struct exec *exec)
+{
+    return exec->activity.data_size;
+}
+
 uint64_t counters_shard_data_size(const struct exec *exec, uint32_t shard)
 {
     ASSERT(shard < exec->shard_count);

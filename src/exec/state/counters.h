@@ -37,6 +37,8 @@ uint64_t counters_object_memory(const struct exec *exec);
 
 /* Returns the bytes of all keys and values, in memory or not (cache_recorded_size). */
 uint64_t counters_data_size(const struct exec *exec);
+/* The same as of exec_begin_turn, in O(1). For the policies that each turn derives from it. */
+uint64_t counters_data_size_before_turn(const struct exec *exec);
 uint64_t counters_shard_data_size(const struct exec *exec, uint32_t shard);
 
 /* Each part of exec increments its counters. */

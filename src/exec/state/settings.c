@@ -46,7 +46,8 @@ const char *exec_get_write_refusal(const struct exec *exec)
  * leave is free on all nodes; half of it remains for the requests of other shards. */
 void exec_update_request_budget(struct exec *exec)
 {
-    uint64_t memory_max = exec->limits.memory_max, data_size = counters_data_size(exec);
+    uint64_t memory_max = exec->limits.memory_max;
+    uint64_t data_size = counters_data_size_before_turn(exec);
     uint64_t unused = memory_max > data_size ? memory_max - data_size : 0;
     exec->env.limits.request_memory_max = exec_least_request_budget(memory_max) + unused / 2;
 }

@@ -37,7 +37,7 @@ static inline uint64_t exec_least_request_budget(uint64_t memory_max)
     return EXEC_REQUEST_MEMORY_MIN + memory_max / 8;
 }
 
-/* Computes env.limits.request_memory_max. To be called in each turn. O(active shards). */
+/* Computes env.limits.request_memory_max. To be called in each turn. */
 void exec_update_request_budget(struct exec *exec);
 uint64_t exec_request_memory_max(const struct exec *exec); /* in bytes; 0: not computed yet */
 

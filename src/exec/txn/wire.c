@@ -178,10 +178,9 @@ static void deliver_message(struct txn_wire *wire, uint64_t node, struct bytes e
         txn_wire_note_malformed(wire, node);
 }
 
-bool txn_wire_deliver(struct txn_wire *wire)
+void txn_wire_deliver(struct txn_wire *wire)
 {
     ASSERT(wire->delivered.size == 0); /* No receiver calls this function. */
-    bool has_input = txn_wire_has_input(wire);
     while (txn_wire_has_input(wire)) {
         struct buf empty = wire->delivered;
         wire->delivered = wire->input;
@@ -198,7 +197,6 @@ bool txn_wire_deliver(struct txn_wire *wire)
         }
         empty_buffer(&wire->delivered);
     }
-    return has_input;
 }
 
 bool txn_wire_has_input(const struct txn_wire *wire)

@@ -43,8 +43,8 @@ void txn_wire_note_malformed(struct txn_wire *wire, uint64_t node);
 
 /* Passes the received messages and the lost links to the receivers, in their order. So receivers
  * run at one known place of the turn, after the clock was read (L9). Includes the messages that
- * this node sends to itself meanwhile. Returns whether there was any. */
-bool txn_wire_deliver(struct txn_wire *wire);
+ * this node sends to itself meanwhile. */
+void txn_wire_deliver(struct txn_wire *wire);
 bool txn_wire_has_input(const struct txn_wire *wire);
 
 /* Sends the queued messages to the other nodes, as far as the windows of the links allow. */

@@ -15,7 +15,8 @@ struct bytes store_slot_table(const struct store *store)
 
 bool store_pending_split(const struct store *store, struct pending_split *out)
 {
-    return pending_split_decode(buf_bytes(&store->split.pending), out);
+    return store->split.pending.size > 0 &&
+           pending_split_decode(buf_bytes(&store->split.pending), out);
 }
 
 void store_hold_split_at(struct store *store, uint64_t index)

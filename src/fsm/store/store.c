@@ -325,6 +325,21 @@ struct store_meta store_applied(const struct store *store)
     return meta_to_store_meta(&store->applied);
 }
 
+uint64_t store_applied_index(const struct store *store)
+{
+    return store->applied.index;
+}
+
+uint64_t store_applied_stamp_us(const struct store *store)
+{
+    return store->applied.stamp_us;
+}
+
+uint64_t store_flushed_index(const struct store *store)
+{
+    return store->flushed.index;
+}
+
 struct store_meta store_flushed(const struct store *store)
 {
     ASSERT(store->flushed.index <= store->applied.index);

@@ -116,6 +116,10 @@ void store_free(struct store *store);
 const char *store_generation(const struct store *store);
 struct store_meta store_applied(const struct store *store); /* position of all applied rows */
 struct store_meta store_flushed(const struct store *store); /* position of the rows in LevelDB */
+/* The fields of these positions that each turn reads several times. */
+uint64_t store_applied_index(const struct store *store);
+uint64_t store_applied_stamp_us(const struct store *store);
+uint64_t store_flushed_index(const struct store *store);
 
 /* --- applying ------------------------------------------------------------------------------- */
 

@@ -192,7 +192,7 @@ static bool complete_split(struct run *run, struct store *store)
 static bool apply_entries(struct run *run, uint32_t id, struct store *store)
 {
     const struct recover_shard *shard = &run->plan->shards[id];
-    if (store_applied(store).applied_index != shard->applied_index) {
+    if (store_applied_index(store) != shard->applied_index) {
         buf_printf(run->error, "shard %u: the rows have changed since they were read", id);
         return false;
     }

@@ -324,17 +324,8 @@ struct raft_ready {
      * proposals of the caller, or were received. */
     raft_index noop;
     bool members_changed; /* raft_membership() has changed */
+    bool has_diverged;    /* set once when raft_has_diverged has become true */
 
-    /* Members that have lost entries which they had acknowledged. A leader lists each such peer
-     * once. A follower lists itself when the leader has reported the loss. */
-    raft_node entries_lost[RAFT_MEMBERS_MAX];
-    size_t entries_lost_count;
-    bool has_diverged; /* set once when raft_has_diverged has become true */
-
-    /* Leader: peers that need a snapshot because the log no longer has their next entry, or because
-     * they lost their rows. A peer is listed until raft_note_install_begun. */
-    raft_node installs[RAFT_MEMBERS_MAX];
-    size_t install_count;
     /* Follower: the snapshot that the leader offers to this node. `from` is 0 if there is no
      * offer. */
     struct {
@@ -343,6 +334,15 @@ struct raft_ready {
         raft_index index;
         raft_term index_term;
     } offer;
+
+    /* The arrays come last, because raft_ready clears only the fields before them. */
+    size_t entries_lost_count, install_count;
+    /* Members that have lost entries which they had acknowledged. A leader lists each such peer
+     * once. A follower lists itself when the leader has reported the loss. */
+    raft_node entries_lost[RAFT_MEMBERS_MAX];
+    /* Leader: peers that need a snapshot because the log no longer has their next entry, or because
+     * they lost their rows. A peer is listed until raft_note_install_begun. */
+    raft_node installs[RAFT_MEMBERS_MAX];
 };
 
 struct raft;

@@ -6,6 +6,9 @@
  * contains the answer. raft_send_ack acknowledges only stored entries. So the caller may send every
  * message that raft_ready lists at once: no message can promise something that a crash would
  * undo. */
+#include <stddef.h>
+#include <string.h>
+
 #include "raft/core/internal.h"
 
 static void send_install_notice(struct raft *raft, struct raft_peer *peer)
@@ -148,7 +151,7 @@ bool raft_has_output(const struct raft *raft)
 void raft_ready(struct raft *raft, uint64_t now_us, struct raft_ready *out)
 {
     raft_set_time(raft, now_us);
-    *out = (struct raft_ready){0};
+    memset(out, 0, offsetof(struct raft_ready, entries_lost));
     raft->in_ready = true;
     /* send_messages sets is_dirty again if there are more entries to send to a peer. */
     raft->is_dirty = false;

@@ -43,7 +43,7 @@ static bool write_flushed_index(struct shard *shard)
 bool shard_flushed_index_is_logged(const struct shard *shard)
 {
     return shard->compaction.state == COMPACTION_NONE &&
-           store_flushed(shard->fsm.store).applied_index <= shard->compaction.logged_flushed.index;
+           store_flushed_index(shard->fsm.store) <= shard->compaction.logged_flushed.index;
 }
 
 /* ---- the base ---- */

@@ -71,7 +71,7 @@ bool shard_contradicts_stamp(const struct shard *shard, uint64_t index, uint64_t
         return entry_log_stamp_us(log, index) != stamp_us;
     if (shard->has_lost_rows)
         return false;
-    uint64_t applied_us = store_applied(shard->fsm.store).stamp_us;
+    uint64_t applied_us = store_applied_stamp_us(shard->fsm.store);
     return index > shard_applied_index(shard) ? stamp_us < applied_us
                                               : stamp_us > applied_us && stamp_us > 1;
 }

@@ -362,7 +362,7 @@ void shard_flush(struct shard *shard, const struct fsm_flush_policy *policy, uin
      * the members can be read from LevelDB, even if the log does not have the MEMBERS entry any
      * more. */
     struct fsm_flush_policy wanted = *policy;
-    wanted.is_wanted |= store_flushed(shard->fsm.store).applied_index < shard->members_applied;
+    wanted.is_wanted |= store_flushed_index(shard->fsm.store) < shard->members_applied;
     bool waits = fsm_submit_due_jobs(&shard->fsm, &wanted, now_ms, shard->synced_index, worker);
     ASSERT(!waits || shard->fsm.flush.applied_index <= shard_applied_index(shard));
     if (waits && shard->fsm.flush.applied_index > shard->synced_index)
@@ -533,7 +533,7 @@ struct shard_status shard_status(const struct shard *shard)
         .term = raft_term_now(shard->raft),
         .commit = raft_commit_index(shard->raft),
         .applied = shard_applied_index(shard),
-        .flushed = store_flushed(shard->fsm.store).applied_index,
+        .flushed = store_flushed_index(shard->fsm.store),
         .logged_flushed = shard->compaction.logged_flushed.index,
         .base = raft_base_index(shard->raft),
         .last = raft_last_index(shard->raft),
@@ -571,7 +571,7 @@ uint64_t shard_log_time_us(struct shard *shard, uint64_t boot_us)
 uint64_t shard_watermark_us(const struct shard *shard)
 {
     return shard_is_remote(shard) ? shard->announced->position.stamp_us
-                                  : store_applied(shard->fsm.store).stamp_us;
+                                  : store_applied_stamp_us(shard->fsm.store);
 }
 
 bool shard_has_proposed_time(const struct shard *shard, uint64_t time_us)

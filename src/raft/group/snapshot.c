@@ -20,7 +20,7 @@ uint64_t shard_log_start(const struct shard *shard)
 
 uint64_t shard_flushed_index(const struct shard *shard)
 {
-    return store_flushed(shard->fsm.store).applied_index;
+    return store_flushed_index(shard->fsm.store);
 }
 
 bool shard_export_begin(struct shard *shard, struct store_export *export)
@@ -164,7 +164,7 @@ void shard_import_adopt(struct shard *shard, struct store_import *import, uint64
     ASSERT(shard->is_frozen);
     bool is_adopted = fsm_import_adopt(&shard->fsm, import);
     ASSERT(is_adopted);
-    ASSERT(store_applied(shard->fsm.store).applied_index == shard_applied_index(shard));
+    ASSERT(store_applied_index(shard->fsm.store) == shard_applied_index(shard));
     shard->has_lost_rows = false;
     shard_update_caught_up(shard);
     if (shard->recovery.kind == SHARD_START_ROWS_LOST) {

@@ -23,7 +23,7 @@ void shard_append_journal_position(struct shard *shard, struct buf *out)
     struct journal *journal = wal_journal(shard->wal);
     if (journal == NULL)
         return;
-    journal_fold(journal, shard->id, store_flushed(shard->fsm.store).applied_index);
+    journal_fold(journal, shard->id, store_flushed_index(shard->fsm.store));
     journal_append_position(journal, shard->id, out);
 }
 

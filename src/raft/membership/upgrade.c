@@ -89,10 +89,11 @@ static void log_rise(struct log *log, struct cluster_version old, struct cluster
 static bool store_version(struct upgrade *upgrade, struct cluster_version version)
 {
     const struct upgrade_options *options = &upgrade->options;
-    struct identity next = *options->identity;
-    if (version.required == next.version.required && version.used == next.version.used)
+    struct cluster_version stored = options->identity->version;
+    if (version.required == stored.required && version.used == stored.used)
         return true;
-    ASSERT(version.required >= next.version.required && version.used >= next.version.used);
+    ASSERT(version.required >= stored.required && version.used >= stored.used);
+    struct identity next = *options->identity;
     next.version = version;
     struct buf error = {0};
     enum identity_err err =
@@ -104,7 +105,7 @@ static bool store_version(struct upgrade *upgrade, struct cluster_version versio
     buf_free(&error);
     if (err != IDENTITY_OK)
         return false;
-    log_rise(options->log, options->identity->version, version);
+    log_rise(options->log, stored, version);
     *options->identity = next;
     upgrade->own.required = version.required;
     upgrade->own.used = version.used;

@@ -107,7 +107,7 @@ static const char *coordinate(struct world *w, const char *line)
         if (turns == TURNS_MAX)
             fail_msg("%s has no reply", line);
         txn_wire_flush(w->f->box.exec->txn_wire);
-        (void)txn_wire_deliver(w->wire);
+        txn_wire_deliver(w->wire);
         txn_wire_flush(w->wire);
         keep_leading(w);
         box_turn(&w->f->box);
