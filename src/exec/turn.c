@@ -335,6 +335,11 @@ bool exec_wants_flush(const struct exec *exec)
     return exec->tasks->wants_flush;
 }
 
+bool exec_needs_store_worker(const struct exec *exec)
+{
+    return splitter_needs_store_worker(exec->splitter);
+}
+
 void exec_release_held_requests(struct exec *exec)
 {
     chains_end_due(exec->chains, UINT64_MAX);

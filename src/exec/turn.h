@@ -31,6 +31,8 @@ bool exec_is_idle(const struct exec *exec);
 bool exec_needs_turn_soon(const struct exec *exec);
 /* Returns whether DEBUG RELOAD waits for a flush, which must start at once. */
 bool exec_wants_flush(const struct exec *exec);
+/* Returns whether clients will soon wait for a job of the store worker, as during a split. */
+bool exec_needs_store_worker(const struct exec *exec);
 
 /* To be called when the process ends. Afterwards dispatch_cancel drops each request without a task.
  */

@@ -160,13 +160,16 @@ static void end_maintenance(struct job *job)
 
 /* Submits a maintenance job if the store has one. Such a job opens LevelDB again after an error,
  * moves the rows of a large flush to tables, or reads the rows that a sweep will delete. */
-static void submit_maintenance(struct fsm *fsm, uint64_t now_ms, struct worker *worker)
+static void submit_maintenance(struct fsm *fsm, const struct fsm_flush_policy *policy,
+                               uint64_t now_ms, struct worker *worker)
 {
     ASSERT(fsm->work == NULL); /* Otherwise fsm_is_busy would miss a running job. */
     fsm->work = store_maintenance_begin(fsm->store, now_ms);
     if (fsm->work == NULL)
         return;
     adopt_job(fsm, fsm->work, end_maintenance);
+    if (policy->waiting_worker != NULL && store_maintenance_only_waits(fsm->store))
+        worker = policy->waiting_worker;
     bool submitted = worker_submit(worker, fsm->work);
     ASSERT(submitted); /* the queue has room for two jobs of each shard */
 }
@@ -179,6 +182,7 @@ bool fsm_submit_due_jobs(struct fsm *fsm, const struct fsm_flush_policy *policy,
     store_set_lacks_room(fsm->store, policy->lacks_room);
     store_set_deletes_lack_room(fsm->store, policy->deletes_lack_room);
     store_set_pace(fsm->store, policy->pace);
+    store_postpone_freeing(fsm->store, policy->waiting_worker != NULL);
     if (policy->is_last)
         store_prepare_close(fsm->store);
     if (fsm->flush_state == FSM_FLUSH_IDLE)
@@ -186,7 +190,7 @@ bool fsm_submit_due_jobs(struct fsm *fsm, const struct fsm_flush_policy *policy,
     if (fsm->flush_state == FSM_FLUSH_FROZEN)
         submit_flush_when_synced(fsm, policy, wal_synced_index, worker);
     if (fsm->work == NULL)
-        submit_maintenance(fsm, now_ms, worker);
+        submit_maintenance(fsm, policy, now_ms, worker);
     return fsm->flush_state == FSM_FLUSH_FROZEN;
 }
 

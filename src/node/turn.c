@@ -214,6 +214,7 @@ static void flush_shards(struct node *node)
     policy.deletes_lack_room = health_do_deletes_lack_room(node->health);
     policy.pace = pace;
     policy.is_last = is_last;
+    policy.waiting_worker = exec_needs_store_worker(node->exec) ? node->workers.freer : NULL;
     ACTIVE_SET_FOR_EACH(&node->replicas, id) {
         if (cuts_delay_flush(node->cuts, id))
             continue;

@@ -11,7 +11,7 @@ struct workers {
     struct worker *readers; /* reads from LevelDB, and long commands */
     struct worker *archive; /* writes the archive; a flush may wait for it */
     struct worker *history; /* reads the archive; its disk must not delay the reads of clients */
-    struct worker *freer;   /* frees big objects */
+    struct worker *freer;   /* frees big objects; during a split, it also waits for LevelDB */
     struct worker *migrate; /* connections to other servers */
     struct worker *export;  /* reads cuts, for saves, backups and replicas */
 };

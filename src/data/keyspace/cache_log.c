@@ -764,6 +764,8 @@ void cache_forget_keys(struct object_cache *cache)
         empty->size_applied = old->size_applied;
         reset_counts(empty);
         mark_keyspace_incomplete(empty);
+        if (empty->filter.complete == NULL)
+            key_filter_inherit(&empty->filter, &old->filter);
         garbage_add_keyspace(&cache->garbage, old);
     }
     watch_notify_database(cache->signals.watches, EVERY_DATABASE, NULL, NULL);

@@ -473,7 +473,8 @@ void cache_check_invariants(const struct object_cache *cache)
         ASSERT(keyspace->database == database->number && keyspace->expiring <= keyspace->keys);
         ASSERT(check_objects(cache, keyspace) == keyspace->memory);
         ASSERT(keyspace->size >= 0);
-        if (keyspace->filter.complete != NULL && !cache->is_updating_filters)
+        if (keyspace->filter.complete != NULL && !keyspace->filter.has_foreign_keys &&
+            !cache->is_updating_filters)
             ASSERT(filter_count(keyspace->filter.complete) == (uint64_t)keyspace->keys_applied);
     }
     for (uint64_t at = cache->head; at < cache->tail; at++) {

@@ -36,6 +36,16 @@ void key_filter_reset(struct key_filter *keys)
     keys->complete = NULL;
 }
 
+void key_filter_inherit(struct key_filter *keys, struct key_filter *from)
+{
+    ASSERT(keys->complete == NULL && keys->building == NULL);
+    if (from->gaps.size > 0)
+        return;
+    keys->complete = from->complete;
+    keys->has_foreign_keys = true;
+    from->complete = NULL;
+}
+
 uint64_t key_filter_memory(const struct key_filter *keys)
 {
     uint64_t memory = keys->notes.capacity;
@@ -136,7 +146,8 @@ bool key_filter_needs_scan(const struct key_filter *keys)
     ASSERT(!keys->is_given_up || keys->building == NULL);
     if (keys->is_given_up)
         return false;
-    return keys->building != NULL || keys->complete == NULL || filter_is_oversized(keys->complete);
+    return keys->building != NULL || keys->complete == NULL || keys->has_foreign_keys ||
+           filter_is_oversized(keys->complete);
 }
 
 void key_filter_begin_scan_slice(struct key_filter *keys, uint32_t ksid, uint64_t key_count,
@@ -144,8 +155,8 @@ void key_filter_begin_scan_slice(struct key_filter *keys, uint32_t ksid, uint64_
 {
     ASSERT(!keys->is_given_up && !keys->is_reading && keys->notes.size == 0);
     if (keys->building == NULL) {
-        keys->building =
-            filter_new(keys->complete != NULL ? filter_count(keys->complete) : key_count);
+        bool is_exact = keys->complete != NULL && !keys->has_foreign_keys;
+        keys->building = filter_new(is_exact ? filter_count(keys->complete) : key_count);
         row_key_append_key_prefix(&keys->position, ksid);
     }
     ASSERT(keys->position.size > 0);
@@ -206,6 +217,7 @@ struct filter *key_filter_end_scan_slice(struct key_filter *keys, struct bytes r
         return NULL;
     struct filter *replaced = keys->complete;
     keys->complete = keys->building;
+    keys->has_foreign_keys = false;
     keys->building = NULL;
     free_scan_state(keys);
     return replaced;

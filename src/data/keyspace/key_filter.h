@@ -18,8 +18,8 @@
  * every change at or after the position is recorded during a read. Afterwards the changes within
  * the slice are made and the others are dropped, because later slices will include them.
  *
- * The same scan replaces a filter that has become far too large after many deletions. The old
- * filter answers until then.
+ * The same scan replaces a filter that has become far too large after many deletions, or that still
+ * has the keys which a split has given away. The old filter answers until then.
  *
  * Any key may be in a damaged block. So the scan leaves a *gap* where it cannot read the rows, and
  * every key in a gap may exist. */
@@ -45,6 +45,7 @@ struct key_filter {
     struct buf notes;        /* changes that were recorded during a read, as rows without values */
     struct buf gaps;         /* struct key_filter_gap */
     bool is_reading;         /* the caller is reading the K rows of a slice */
+    bool has_foreign_keys;   /* `complete` also has hashes of keys of another shard */
     /* No scan can complete: too many hashes collide, or the rows needed for a size are damaged. */
     bool is_given_up;
 };
@@ -55,6 +56,10 @@ void key_filter_fini(struct key_filter *keys);
 /* Drops the filter, because the keyspace has K rows that the filter lacks. A scan is needed
  * afterwards. REQUIRES: no scan is in progress. */
 void key_filter_reset(struct key_filter *keys);
+
+/* Takes the complete filter of a keyspace that had further keys, if there is one. REQUIRES: `keys`
+ * was just reset. */
+void key_filter_inherit(struct key_filter *keys, struct key_filter *from);
 
 uint64_t key_filter_memory(const struct key_filter *keys); /* bytes */
 

@@ -22,6 +22,8 @@ enum {
     SHIFT_MAX = 12,   /* FILTER_ROWS >> SHIFT_MAX is one row */
     GAP_SHIFT_MIN = 32,
     GAP_SHIFT_MAX = 62,
+    /* After a split the old filter still answers, and the child needs the processor more. */
+    AFTER_SPLIT_REST_US = 50 * 1000,
 };
 
 struct filter_scan {
@@ -33,6 +35,7 @@ struct filter_scan {
      * can only make a filter too large, which is not urgent, and is examined again at due_us. */
     uint64_t resets;
     uint64_t due_us;
+    uint64_t read_us; /* when the last slice began */
 };
 
 /* Returns the next keyspace whose keys must be read, or NULL if there is none. */
@@ -87,6 +90,12 @@ void filter_scan_start_reading(struct exec_shard *es)
     scan->due_us = keyspace == NULL ? active_set_next_scan_us(now_us) : 0;
     if (keyspace == NULL || es->cache->is_updating_filters || !shard_can_read(es->shard))
         return;
+    if (keyspace->filter.complete != NULL && keyspace->filter.has_foreign_keys &&
+        now_us < scan->read_us + AFTER_SPLIT_REST_US) {
+        shard_request_turn(es->shard);
+        return;
+    }
+    scan->read_us = now_us;
     /* key_filter records the changes that are applied during the read. Both must start at the same
      * log entry, so that no change is missing. */
     ASSERT(es->cache->released == shard_applied_index(es->shard));

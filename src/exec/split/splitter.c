@@ -285,3 +285,14 @@ void splitter_continue(struct splitter *splitter)
     EXEC_FOR_EACH_ACTIVE(splitter->exec, es)
         end_split_if_safe(splitter, es);
 }
+
+bool splitter_needs_store_worker(const struct splitter *splitter)
+{
+    if (splitter->expecting != NULL)
+        return !shard_has_lost_rows(splitter->expecting) && shard_leader(splitter->expecting) != 0;
+    ACTIVE_SET_FOR_EACH(splitter->exec->replicas, id) {
+        if (shard_holds_split(splitter->exec->shards[id].shard))
+            return true;
+    }
+    return false;
+}

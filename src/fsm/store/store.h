@@ -201,7 +201,7 @@ bool store_is_being_cloned(const struct store *store);
 
 /* The keys of a child wait for the last flush of the parent, for the jobs before the clone, and for
  * the replay of LevelDB's log in the clone. So a store that expects a split keeps its memtable
- * small, and begins no job that frees space. The caller flushes it whenever the second function
+ * small. The caller flushes it whenever the second function
  * says so. */
 void store_expect_split(struct store *store, bool is_expected);
 bool store_split_needs_flush(const struct store *store);
@@ -248,6 +248,8 @@ enum store_pace {
     STORE_PACE_SCARCE,   /* The node refuses writes for lack of disk space. */
 };
 void store_set_pace(struct store *store, enum store_pace pace);
+/* Meanwhile no job that frees disk space begins, unless the pace is STORE_PACE_SCARCE. */
+void store_postpone_freeing(struct store *store, bool is_postponed);
 
 /* From now on, store_maintenance_begin returns no jobs that only free disk space. They can take
  * minutes. The next process does this work. */
@@ -362,6 +364,9 @@ bool store_open_tables(struct store *store);
  * current time, which limits how often LevelDB is opened. */
 struct job *store_maintenance_begin(struct store *store, uint64_t now_ms);
 void store_maintenance_end(struct store *store, struct job *job);
+/* True if this job only waits for the thread of LevelDB, which may take seconds. It may then run
+ * beside a flush or a clone. */
+bool store_maintenance_only_waits(const struct store *store);
 
 /* True if LevelDB is open for reads and flushes. False also while an import waits for the jobs that
  * use the old generation. */

@@ -183,6 +183,7 @@ struct store {
 
     struct split_state split; /* of all applied entries */
     bool expects_split;       /* store_expect_split */
+    bool postpones_freeing;   /* store_postpone_freeing */
     uint64_t held_index;      /* of the split entry that the store holds (split.c); 0: none */
     uint32_t held_child;      /* of that split; `M split` may be deleted before the release */
     uint32_t clone_count;     /* the users that are jobs of store_import_clone */

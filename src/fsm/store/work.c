@@ -366,6 +366,11 @@ static struct job *prepare_sweeping_job(struct store *store, bool may_write, boo
     return NULL;
 }
 
+void store_postpone_freeing(struct store *store, bool is_postponed)
+{
+    store->postpones_freeing = is_postponed;
+}
+
 /* Returns a job that frees disk space, or NULL. Without room, only the jobs that read can run. If
  * they find work, store_counters.deletions increases, and the node makes room for it. */
 static struct job *prepare_freeing_job(struct store *store)
@@ -373,7 +378,7 @@ static struct job *prepare_freeing_job(struct store *store)
     bool may_write = !store->lacks_room;
     bool is_held = store_holds_split(store);
     /* The clone of a split would wait for these jobs, and they would rewrite shared files. */
-    if ((is_held || store->expects_split) && store->vacuum.pace != STORE_PACE_SCARCE)
+    if ((is_held || store->postpones_freeing) && store->vacuum.pace != STORE_PACE_SCARCE)
         return NULL;
     struct job *job =
         foreign_sweep_rests(store) ? NULL : prepare_sweeping_job(store, may_write, is_held);
@@ -428,6 +433,11 @@ struct job *store_maintenance_begin(struct store *store, uint64_t now_ms)
     if (store->has_closed_tables && !store->lacks_room)
         return prepare_job(store, WORK_OPEN_TABLES, run_open_tables_job);
     return prepare_freeing_job(store);
+}
+
+bool store_maintenance_only_waits(const struct store *store)
+{
+    return store->work.kind == WORK_WRITE_MEMTABLE;
 }
 
 /* Checks the applied index after LevelDB was opened again. LevelDB must contain either nothing of

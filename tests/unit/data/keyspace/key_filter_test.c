@@ -90,14 +90,34 @@ static void check(const struct world *world)
 {
     if (world->filter.complete == NULL)
         return;
-    assert_int_equal(filter_count(world->filter.complete), world->count);
+    if (!world->filter.has_foreign_keys)
+        assert_int_equal(filter_count(world->filter.complete), world->count);
     for (uint32_t number = 0; number < KEYS; number++)
         assert_true(!world->exists[number] ||
                     key_filter_may_have(&world->filter, order_of(number)));
 }
 
+/* The upper keys vanish without a row, and the filter continues to answer. */
+static void split(struct world *world)
+{
+    struct key_filter old = world->filter;
+    bool was_complete = old.complete != NULL;
+    world->filter = (struct key_filter){0};
+    key_filter_inherit(&world->filter, &old);
+    key_filter_fini(&old);
+    buf_clear(&world->rows);
+    buf_clear(&world->next);
+    for (uint32_t number = KEYS / 2; number < KEYS; number++) {
+        world->count -= world->exists[number];
+        world->exists[number] = false;
+    }
+    assert_int_equal(world->filter.complete != NULL, was_complete);
+    assert_true(key_filter_needs_scan(&world->filter));
+    check(world);
+}
+
 /* The number of keys rises and falls. A scan starts when the filter does not know the rows, as
- * after a restart. */
+ * after a restart, or after a split. */
 static void run(uint64_t seed)
 {
     struct world world = {.prng = prng_init(seed)};
@@ -116,6 +136,8 @@ static void run(uint64_t seed)
         } else if (world.filter.building == NULL && prng_chance(&world.prng, 500)) {
             key_filter_reset(&world.filter);
         }
+        if (prng_chance(&world.prng, 200))
+            split(&world);
         if (step % 1000 == 0)
             check(&world);
     }

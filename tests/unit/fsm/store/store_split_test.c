@@ -448,6 +448,29 @@ static void the_sweep_of_a_split_rests_only_while_clients_write(void **state)
     }
 }
 
+static void while_another_shard_splits_a_sweep_continues_only_on_a_full_disk(void **state)
+{
+    (void)state;
+    struct split_box box;
+    box_open(&box, NULL, 1);
+    struct half *parent = &box.halves[0];
+    box.policy.pace = STORE_PACE_IDLE;
+    half_write(parent, 100);
+    (void)half_split(parent, MIDDLE_SLOT);
+    box.policy.waiting_worker = box.worker;
+    half_end_split(parent);
+    for (int turn = 0; turn < 100; turn++)
+        (void)half_turn(parent);
+    assert_true(store_sweep_is_pending(parent->fsm.store));
+    assert_int_equal(half_turn(parent), 0);
+    box.policy.pace = STORE_PACE_SCARCE;
+    for (int turn = 0; store_sweep_is_pending(parent->fsm.store); turn++) {
+        assert_true(turn < 2000);
+        (void)half_turn(parent);
+    }
+    box_close(&box);
+}
+
 static void a_slice_of_the_sweep_ends_among_own_expiry_rows(void **state)
 {
     (void)state;
@@ -489,6 +512,7 @@ int main(void)
         cmocka_unit_test(a_sweep_keeps_the_slots_of_a_later_split),
         cmocka_unit_test(a_sweep_never_deletes_the_keys_of_own_slots),
         cmocka_unit_test(the_sweep_of_a_split_rests_only_while_clients_write),
+        cmocka_unit_test(while_another_shard_splits_a_sweep_continues_only_on_a_full_disk),
         cmocka_unit_test(a_slice_of_the_sweep_ends_among_own_expiry_rows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
