@@ -29,7 +29,7 @@ struct known_node {
 
 struct known_shard {
     /* The last announcement of this node; sent_term 0: it does not lead. */
-    uint64_t sent_term, sent_index;
+    uint64_t sent_term, sent_index, sent_members_version;
     /* The last one of another node. */
     enum split_work split_work;
     uint64_t sender, term, change_count;
@@ -38,6 +38,7 @@ struct known_shard {
 struct shard_directory {
     const struct placement_options *options;
     bool is_on;
+    uint64_t members_version; /* see shard_directory_members_version */
     struct known_node nodes[RPC_NODES_MAX];
     struct known_shard *shards;
     uint32_t shard_count; /* in the last reports */
@@ -70,6 +71,11 @@ bool shard_directory_is_on(const struct shard_directory *directory)
 const struct slot_table *shard_directory_table(const struct shard_directory *directory)
 {
     return &directory->table;
+}
+
+uint64_t shard_directory_members_version(const struct shard_directory *directory)
+{
+    return directory->members_version;
 }
 
 enum split_work shard_directory_split_work(const struct shard_directory *directory, uint32_t shard)
@@ -211,6 +217,22 @@ static bool is_complete_report_due(const struct shard_directory *directory)
            directory->options->now->boot_us - directory->complete_us >= COMPLETE_US;
 }
 
+/* The next step of a move waits for this announcement. */
+static bool note_new_members(struct shard_directory *directory)
+{
+    uint64_t before = directory->members_version;
+    ACTIVE_SET_FOR_EACH(directory->options->replicas, id) {
+        const struct shard *shard = shard_at(directory, id);
+        struct known_shard *known = &directory->shards[id];
+        if (known->sent_term == 0 || known->sent_members_version == shard_members_version(shard) ||
+            !shard_members_are_committed(shard))
+            continue;
+        known->sent_members_version = shard_members_version(shard);
+        directory->members_version++;
+    }
+    return directory->members_version != before;
+}
+
 /* A node that lags in the parent could otherwise route no request until it has caught up. The
  * others apply the split entry during the delay, and so clone at once. */
 static void send_table(struct shard_directory *directory)
@@ -245,10 +267,11 @@ void shard_directory_send(struct shard_directory *directory)
         return;
     }
     shard_directory_turn_on(directory);
-    bool is_for_all = is_complete_report_due(directory), is_complete = is_for_all;
+    bool has_new_members = note_new_members(directory);
+    bool is_complete = is_complete_report_due(directory);
     for (size_t i = 0; i < RPC_NODES_MAX; i++)
         is_complete |= directory->nodes[i].needs_all;
-    if (!is_complete && now_us - directory->changes_us < DIRECTORY_CHANGES_US)
+    if (!is_complete && !has_new_members && now_us - directory->changes_us < DIRECTORY_CHANGES_US)
         return;
     struct buf announcements = {0};
     append_announcements(directory, is_complete, &announcements);
@@ -296,9 +319,13 @@ static bool read_announcement(struct shard_directory *directory, uint64_t node,
     if (fields->is_short || id == 0 || split_work > SPLIT_WORK_SWEEP)
         return false;
     /* The sender repeats it when this node reports more shards. */
-    if (id >= options->replicas->shard_count ||
-        !shard_receive_announcement(shard_at(directory, id), node, &position))
+    if (id >= options->replicas->shard_count)
         return true;
+    struct shard *shard = shard_at(directory, id);
+    uint64_t members_version = shard_members_version(shard), leader = shard_announcer(shard);
+    if (!shard_receive_announcement(shard, node, &position))
+        return true;
+    directory->members_version += node != leader || shard_members_version(shard) != members_version;
     shard_set_add(announced, id);
     directory->shards[id].sender = node;
     directory->shards[id].split_work = split_work;

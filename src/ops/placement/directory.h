@@ -28,6 +28,8 @@ void shard_directory_free(struct shard_directory *directory);
 /* The directory is on after this call, or after the first report of another node. */
 void shard_directory_turn_on(struct shard_directory *directory);
 bool shard_directory_is_on(const struct shard_directory *directory);
+/* Increases when a shard has announced other members, or another leader has announced it. */
+uint64_t shard_directory_members_version(const struct shard_directory *directory);
 /* Sends the reports that are due. Call it in each turn, after archive_observe. */
 void shard_directory_send(struct shard_directory *directory);
 

@@ -28,6 +28,8 @@ _Static_assert((int)MEMBERS_MAX <= (int)PLANNER_NODES_MAX, "each member has a po
 
 enum {
     STEP_US = 100 * 1000,
+    /* After a change of members, the next step comes earlier. Its cost grows with the shards. */
+    EARLY_STEP_US_PER_SHARD = 100,
     SILENT_US = 3 * 1000 * 1000, /* A shorter silence does not end a move. */
     NODE_NAME_SIZE = 24,
 };
@@ -41,6 +43,7 @@ struct placement {
     uint32_t remote_count;
     uint8_t replicas;              /* of the catalog; 0: it has no entry */
     uint64_t members_version;      /* of shard 0, when the catalog was read */
+    uint64_t directory_version;    /* shard_directory_members_version at the last step */
     bool has_configured;           /* membership knows that the cluster places its shards */
     uint64_t begun_us, stepped_us; /* in microseconds since boot */
     struct planner_view view;
@@ -351,11 +354,20 @@ static void delete_surplus_replicas(const struct placement *placement)
     }
 }
 
+static bool is_step_due(const struct placement *placement)
+{
+    uint64_t waited_us = placement->options.now->boot_us - placement->stepped_us;
+    return waited_us >= STEP_US ||
+           (shard_directory_members_version(placement->directory) != placement->directory_version &&
+            waited_us >=
+                (uint64_t)placement->options.replicas->shard_count * EARLY_STEP_US_PER_SHARD);
+}
+
 void placement_begin_turn(struct placement *placement)
 {
     const struct shard *first = shard_at(placement, 0);
     uint64_t now_us = placement->options.now->boot_us;
-    bool is_due = now_us - placement->stepped_us >= STEP_US;
+    bool is_due = is_step_due(placement);
     /* Membership must know of RAFT GROW before it sees a node that was added afterwards. */
     bool has_new_members = shard_members_version(first) != placement->members_version &&
                            shard_members_are_committed(first);
@@ -371,6 +383,7 @@ void placement_begin_turn(struct placement *placement)
     if (!is_due && placement->has_configured)
         return;
     placement->has_configured = true;
+    placement->directory_version = shard_directory_members_version(placement->directory);
     configure_membership(placement);
     delete_surplus_replicas(placement);
     placement->remote_count = 0;

@@ -1,5 +1,5 @@
 /* Places the shards of a cluster on its nodes, after RAFT GROW. README.md has the design. Without
- * this command, the component sends nothing, and every node has every shard.
+ * this command, every node has every shard, and only the table of slots is sent, after a split.
  *
  * All functions run on the loop and do not block. */
 #pragma once
