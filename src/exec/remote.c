@@ -9,6 +9,7 @@
 #include "raft/group/active_set.h"
 #include "raft/group/remote.h"
 #include "router/forward/origin.h"
+#include "exec/state/counters.h"
 
 void exec_append_summary(const struct exec *exec, uint32_t shard, struct buf *out)
 {
@@ -24,6 +25,7 @@ void exec_append_summary(const struct exec *exec, uint32_t shard, struct buf *ou
         put_u32(out, (uint32_t)database);
         put_u64(out, (uint64_t)counts.keys);
         put_u64(out, (uint64_t)counts.expiring);
+        put_u64(out, (uint64_t)counters_shard_average_ttl_ms(es, database));
     }
 }
 

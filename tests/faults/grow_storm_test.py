@@ -1,4 +1,6 @@
-"""A cluster grows from 3 to 9 nodes and back: once under faults, and once on small disks."""
+"""A cluster grows from 3 to 9 nodes and back: once under faults, and once on small disks.
+
+Another one grows with a million keys."""
 
 import contextlib
 import random
@@ -8,7 +10,7 @@ import pytest
 
 from bank import PATIENCE, Bank
 from cluster import Cluster
-from growth import holders, wait_until_placed
+from growth import holders, scan, wait_until_placed
 from quoin import same, wait_for
 from small_disk import MIB, SmallDisk
 from storm import cut_off, freeze, kill_briefly, nemesis
@@ -96,3 +98,20 @@ def test_nine_nodes_store_twice_the_disk_of_one_and_shrink_only_after_deletions(
             end_removal(cluster, number)
         same(client("DBSIZE"), kept)
         check_values(client, kept)
+
+
+def test_a_scan_finds_each_of_a_million_keys_while_the_cluster_grows():
+    count = 1_000_000
+    with Cluster(3, count=5, maxmemory="64mb") as cluster:
+        client = cluster.client(1, timeout=PATIENCE)
+        for first in range(0, count, 2000):
+            same(client("MSET", *[at for at in range(first, first + 2000) for _ in "kv"]), b"OK")
+        same(cluster.on_leader("RAFT", "GROW"), b"OK")
+        for number in (4, 5):
+            same(len(set(scan(cluster.client(number - 1, timeout=PATIENCE)))), count)
+            cluster.add(number, list(range(1, number)), PATIENCE)
+        wait_until_placed(cluster, 4 * PATIENCE)
+        client = cluster.client(5, timeout=PATIENCE)
+        same(client("DBSIZE"), count)
+        keys = [b"%d" % at for at in random.sample(range(count), 5000)]
+        same(client("MGET", *keys), keys)

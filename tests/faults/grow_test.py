@@ -15,7 +15,7 @@ from all_types import Writing, same_data
 from cluster import Cluster
 from growth import (SECONDS, check, check_counts, check_invalidations, fill, holders, read_changes,
                     wait_until_placed, working)
-from observing import wait_for_finding
+from observing import observe, wait_for_finding
 from quoin import Server, same, shard_of, wait_for
 from references import newest
 from replica import catch_up, follow, wait_for_link
@@ -137,8 +137,51 @@ def test_a_node_without_shards_follows_a_master_and_saves_all_data():
             same_data(loaded.start().client(), redis.client())
 
 
-def test_replicas_are_spread_over_zones_and_the_last_node_of_a_zone_stays():
-    with Cluster(5, start=False) as cluster:
+def test_a_node_without_shards_reports_big_keys_and_ttls_and_keeps_maxdata_while_replicas_move():
+    def find_big_keys():
+        found = observe(cluster[4], "BIGKEYS")
+        return found["complete"] and [key["key"] for key in found["keys"]]
+
+    with with_empty_node(maxdata="4mb", maxmemory_policy="allkeys-lru") as cluster:
+        grow(cluster)
+        client, names = cluster.client(4), [f"big:{at}" for at in range(50, 0, -1)]
+        client.pipeline(*[("SET", f"big:{at}", "x" * 100 * at, "EX", 9000) for at in range(51)])
+        wait_for(lambda: re.search(rb"avg_ttl=8\d{6},", client("INFO", "keyspace")))
+        same(wait_for(find_big_keys, SECONDS), names)
+
+        same(client("CONFIG", "SET", "holds-shards", "yes"), b"OK")
+        same(cluster.client(1)("CONFIG", "SET", "holds-shards", "no"), b"OK")
+        count = 0
+        while count < 1000 or shards_on_disk(cluster[1]) != {0}:
+            same(set(client.pipeline(*[("SET", count + at, "x" * 10000) for at in range(10)])),
+                 {b"OK"})
+            count += 10
+        wait_for(lambda: client("DBSIZE") <= 50 + (4 << 20) // 10000, SECONDS, "the evictions")
+        assert client("DBSIZE") > 200
+
+
+def test_grow_needs_its_permission_and_changes_the_number_of_replicas():
+    with Cluster(5) as cluster:
+        client, other = cluster.client(1), cluster.client(2)
+        fill(client)
+        same(client("ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all", "-@admin"), b"OK")
+        same(other("AUTH", "app", "secret"), b"OK")
+        assert other("RAFT", "GROW").startswith(b"NOPERM")
+        assert isinstance(client("EVAL", "return redis.call('RAFT', 'GROW')", 0), Error)
+        assert b"inside MULTI" in client.pipeline(("MULTI",), ("RAFT", "GROW"), ("EXEC",))[-1][0]
+        same({cluster.raft(number)["placement_state"] for number in cluster.servers}, {"off"})
+        with working([other]) as wait_for_progress:
+            for replicas in (3, 5, 3):
+                same(client("RAFT", "GROW", replicas), b"OK")
+                wait_for(lambda: {len(nodes) for nodes in holders(cluster)[1:]} == {replicas} and
+                         len(holders(cluster)) == 1 + 5 * 4, SECONDS, f"{replicas} replicas")
+                wait_for_progress()
+        check_counts(client)
+
+
+def test_replicas_are_spread_over_zones_and_the_last_node_of_a_zone_stays(tmp_path):
+    limit = tmp_path / "limit"
+    with Cluster(5, start=False, node_max_file=limit) as cluster:
         zones = dict(zip(range(1, 6), "aabbc"))
         for number, zone in zones.items():
             cluster[number].directives["zone"] = zone
@@ -147,6 +190,12 @@ def test_replicas_are_spread_over_zones_and_the_last_node_of_a_zone_stays():
         for nodes in holders(cluster)[1:]:
             same(sorted(zones[number] for number in nodes), ["a", "b", "c"])
         assert b"last one of its zone" in cluster.client(1)("RAFT", "REMOVE", 5)
+        limit.write_text("4\n")
+        wait_for(lambda: all("node 5 is above" in cluster.raft(number)["placement_obstacle"]
+                             for number in zones))
+        same({5 in nodes for nodes in holders(cluster)}, {True})
+        limit.write_text("5\n")
+        wait_until_placed(cluster)
         client = cluster.client(1)
         same([client("RAFT", "REMOVE", number) for number in (2, 3)], [b"OK"] * 2)
         assert b"fewer than 3 nodes" in client("RAFT", "REMOVE", 4)

@@ -248,11 +248,11 @@ def test_the_average_ttl_is_estimated(r):
 
 
 @pytest.mark.quoin_only
-@pytest.mark.modes(remote=None)  # It reports only on the shards of the node.
 def test_the_average_of_the_longest_times_to_live_does_not_overflow():
     for end_ms in (1 << 62, (1 << 63) - 1):
         with Server(shards=4) as server, server.client() as r:
             r.pipeline(*[("SET", key, "v", "PXAT", end_ms) for key in range(100)])
+            server.settle(r)
             average = int(re.search(rb"avg_ttl=(-?\d+)", r("INFO", "keyspace")).group(1))
             assert 0.99 * end_ms < average <= end_ms, average
 

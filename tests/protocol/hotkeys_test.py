@@ -208,7 +208,6 @@ def wait_for_big_keys(server, expected):
     return wait_for(look, PATIENCE, "the big keys")
 
 
-@pytest.mark.modes(remote=None)  # It reports only on the shards of the node.
 def test_big_keys_are_found_without_loading_them():
     with Server(shards=3) as server:
         with server.client() as r:
@@ -231,7 +230,6 @@ def test_big_keys_are_found_without_a_disk():
         wait_for_big_keys(server, fill(r))
 
 
-@pytest.mark.modes(remote=None)  # BIGKEYS reports only on the shards of the node.
 def test_names_need_the_permission_to_read_the_key():
     long_name = "own:" + "x" * 1020 + "secret"
     with Server() as server, server.client() as r, server.client(protocol=3) as user:

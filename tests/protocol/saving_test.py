@@ -22,11 +22,17 @@ def persistence(r):
 def test_each_change_of_a_key_counts_once():
     with Server(flush_age_ms=600000) as server, server.client() as client:
         for request, changes in (("SET a 1", 1), ("SET a 2 EX 100", 1), ("MSET b 1 c 2", 2),
-                                 ("DEL a", 1), ("GET b", 0)):
+                                 ("DEL a", 1), ("GET b", 0), ("ACL SETUSER someone", 0),
+                                 ("SCRIPT LOAD return", 0)):
             before = int(persistence(client)["rdb_changes_since_last_save"])
             client(*request.split())
             server.settle(client)
             same(int(persistence(client)["rdb_changes_since_last_save"]) - before, changes)
+        same(client("SAVE"), b"OK")
+        library = "#!lua name=lib\nredis.register_function('f', function() end)"
+        same(client("FUNCTION", "LOAD", library), b"lib")
+        server.settle(client)
+        same(persistence(client)["rdb_changes_since_last_save"], "1")
         same(client("SAVE"), b"OK")
         same(persistence(client)["rdb_changes_since_last_save"], "0")
         same(client("FLUSHALL"), b"OK")
@@ -60,12 +66,10 @@ def test_a_script_can_wait_for_a_save_in_the_background(r):
 @pytest.mark.quoin_only
 def test_lastsave_changes_only_with_a_new_file():
     with Server(flush_age_ms=1) as server, server.client() as r:
-        first, changes = r("LASTSAVE"), int(persistence(r)["rdb_changes_since_last_save"])
+        first = r("LASTSAVE")
         ask(r, "SET a 1", "OK")
         wait_for(lambda: int(r("TIME")[0]) > first and persistence(r)["unflushed_changes"] == "0")
-        same(r("LASTSAVE"), first)
-        # In a cluster, the entries of the catalog count, too.
-        assert int(persistence(r)["rdb_changes_since_last_save"]) > changes
+        same((r("LASTSAVE"), persistence(r)["rdb_changes_since_last_save"]), (first, "1"))
         ask(r, "BGSAVE", "Background saving started")
         wait_for(lambda: r("LASTSAVE") > first)
         assert os.path.exists(os.path.join(server.data, "dump.rdb"))

@@ -92,6 +92,10 @@ void row_key_append_sweep_foreign(struct buf *out, struct slot_range kept);
 void row_key_append_keyspace(struct buf *out, uint32_t ksid);
 void row_key_append_meta(struct buf *out, struct bytes name);
 
+/* The M row of a catalog entry begins with ROW_META_CATALOG and its kind. Of all kinds, an RDB file
+ * has only the function libraries. */
+enum { ROW_META_CATALOG = 'r', ROW_CATALOG_LIBRARY = 'f' };
+
 /* These functions append the bytes with which a group of row keys begins. The group of
  * row_key_append_key_prefix is all K rows of a keyspace, and that of row_key_append_element_prefix
  * is all elements of an object. row_key_append_slot_prefix appends the lowest K row key of a slot

@@ -10,7 +10,8 @@
  *
  * A name may be too long for the key of an M row, so the key has a digest of the name: two XXH3
  * hashes with fixed seeds. Long names of elements use the same digest. */
-enum { PREFIX = 'r', VALUE_HEAD_SIZE = 4 };
+enum { PREFIX = ROW_META_CATALOG, VALUE_HEAD_SIZE = 4 };
+_Static_assert((int)CATALOG_LIBRARY == (int)ROW_CATALOG_LIBRARY, "the store counts these changes");
 
 struct catalog {
     struct hash_index by_key;

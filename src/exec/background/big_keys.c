@@ -23,7 +23,6 @@ enum {
     REST_FACTOR = 9,
     REST_MIN_US = 1000 * 1000,
     RETRY_US = 1000 * 1000,
-    LEASE_US = 60 * 1000 * 1000,
 };
 
 struct big_key_search {
@@ -32,51 +31,25 @@ struct big_key_search {
     int database;
     uint32_t ksid; /* the keyspace of the database when its first slice was read */
     bool is_resting;
-    bool has_gap; /* This pass has skipped damaged rows. */
+    bool has_gap; /* This pass has skipped rows of the current shard. */
     uint64_t pass_start_us, due_us, lease_end_us;
     struct big_key_list current, last; /* last.start_wall_us is 0 until a pass has ended */
 };
-
-/* ---- the list ---- */
-
-static void clear_list(struct big_key_list *list)
-{
-    for (size_t i = 0; i < list->count; i++)
-        buf_free(&list->keys[i].name);
-    *list = (struct big_key_list){0};
-}
-
-/* Inserts a key. Returns NULL if it is too small; otherwise the caller sets the other fields. */
-static struct big_key *insert_key(struct big_key_search *search, struct bytes name, uint64_t size)
-{
-    struct big_key_list *list = &search->current;
-    if (list->count == BIG_KEYS_MAX && size <= list->keys[BIG_KEYS_MAX - 1].size)
-        return NULL;
-    if (list->count == BIG_KEYS_MAX)
-        buf_free(&list->keys[--list->count].name);
-    size_t at = list->count++;
-    for (; at > 0 && list->keys[at - 1].size < size; at--)
-        list->keys[at] = list->keys[at - 1];
-    list->keys[at] = (struct big_key){.database = search->database, .size = size};
-    buf_append(&list->keys[at].name, name);
-    return &list->keys[at];
-}
 
 /* ---- the order of a pass ---- */
 
 static void begin_pass(struct big_key_search *search, struct turn_time now)
 {
     search->is_resting = false;
-    search->has_gap = false;
     search->pass_start_us = now.boot_us;
     search->current.start_wall_us = now.wall_us;
 }
 
 static void end_pass(struct big_key_search *search, uint64_t now_us)
 {
-    clear_list(&search->last);
+    big_key_list_fini(&search->last);
     search->last = search->current;
-    search->last.is_complete = !search->has_gap;
+    search->last.shard_count = search->shard;
     search->current = (struct big_key_list){0};
     search->shard = 0;
     search->is_resting = true;
@@ -91,6 +64,9 @@ static void advance_database(struct big_key_search *search, const struct exec *e
     if (search->database < DATABASE_MAX)
         return;
     search->database = 0;
+    if (!search->has_gap)
+        shard_set_add(&search->current.shards, search->shard);
+    search->has_gap = false;
     if (++search->shard == exec->shard_count)
         end_pass(search, exec->now.boot_us);
 }
@@ -129,8 +105,8 @@ static void examine_row(struct big_key_search *search, const struct row *row, ui
         head.size += value_size - row->value.size;
     if (head.expire_ms != 0 && (uint64_t)head.expire_ms < search->rows.es->exec->now.wall_us / 1000)
         return;
-    struct big_key *big =
-        insert_key(search, key.name, head_row_recorded_size(key.name.size, &head));
+    struct big_key *big = big_key_list_insert(&search->current, search->database, key.name,
+                                              head_row_recorded_size(key.name.size, &head));
     if (big == NULL)
         return;
     big->type = head.type;
@@ -203,7 +179,9 @@ static void continue_pass(struct big_key_search *search, struct exec *exec)
         /* A flush or swap must not be shown before it is applied (L1). */
         if (exec_is_lent(es) || es->cache->map_index > es->cache->released)
             return;
-        const struct keyspace *keyspace = find_keyspace(search, es->cache);
+        search->has_gap |= shard_has_lost_rows(es->shard);
+        const struct keyspace *keyspace =
+            shard_has_lost_rows(es->shard) ? NULL : find_keyspace(search, es->cache);
         if (keyspace == NULL) {
             advance_database(search, exec);
             continue;
@@ -238,7 +216,7 @@ const struct big_key_list *big_keys_request(struct exec *exec)
         begin_pass(background->big_keys, exec->now);
     }
     struct big_key_search *search = background->big_keys;
-    search->lease_end_us = exec->now.boot_us + LEASE_US;
+    search->lease_end_us = exec->now.boot_us + BIG_KEYS_LEASE_US;
     return search->last.start_wall_us != 0 ? &search->last : &search->current;
 }
 
@@ -248,8 +226,8 @@ void big_keys_free(struct exec *exec)
     if (search == NULL)
         return;
     row_scan_fini(&search->rows);
-    clear_list(&search->current);
-    clear_list(&search->last);
+    big_key_list_fini(&search->current);
+    big_key_list_fini(&search->last);
     mem_free(search);
     exec->background->big_keys = NULL;
 }

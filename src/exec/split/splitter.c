@@ -282,6 +282,8 @@ void splitter_continue(struct splitter *splitter)
         begin_attempt(splitter, order);
     if (splitter->phase != PHASE_IDLE)
         continue_attempt(splitter);
+    if (splitter->exec->shard_count == 1)
+        return;
     EXEC_FOR_EACH_ACTIVE(splitter->exec, es)
         end_split_if_safe(splitter, es);
 }
@@ -290,6 +292,8 @@ bool splitter_needs_store_worker(const struct splitter *splitter)
 {
     if (splitter->expecting != NULL)
         return !shard_has_lost_rows(splitter->expecting) && shard_leader(splitter->expecting) != 0;
+    if (splitter->exec->shard_count == 1)
+        return false;
     ACTIVE_SET_FOR_EACH(splitter->exec->replicas, id) {
         if (shard_holds_split(splitter->exec->shards[id].shard))
             return true;

@@ -127,6 +127,32 @@ int counters_next_database(const struct exec *exec, int from)
     return first;
 }
 
+/* The announced average of a remote shard weighs as much as the samples of a local one. */
+static void add_ttls(const struct exec_shard *es, int database, struct exec_database_counts part,
+                     double *sum_ms, int64_t *count)
+{
+    if (part.ttl_ms > 0) {
+        *sum_ms += (double)part.ttl_ms * TTL_SAMPLES;
+        *count += TTL_SAMPLES;
+    } else if (!exec_is_lent(es) && part.expiring > 0 && part.in_memory > 0) {
+        add_sampled_ttls(es, cache_keyspace(es->cache, database), sum_ms, count);
+    }
+}
+
+static int64_t compute_average_ms(double sum_ms, int64_t count)
+{
+    double average_ms = count == 0 ? 0 : sum_ms / (double)count;
+    return average_ms < (double)INT64_MAX ? (int64_t)average_ms : INT64_MAX;
+}
+
+int64_t counters_shard_average_ttl_ms(const struct exec_shard *es, int database)
+{
+    int64_t sampled = 0;
+    double sum_ms = 0;
+    add_ttls(es, database, loan_shard_database_counts(es, database), &sum_ms, &sampled);
+    return compute_average_ms(sum_ms, sampled);
+}
+
 struct exec_database_counts counters_of_database(const struct exec *exec, int database)
 {
     ASSERT(database >= 0 && database < DATABASE_MAX);
@@ -142,15 +168,13 @@ struct exec_database_counts counters_of_database(const struct exec *exec, int da
         counts.expiring += part.expiring;
         counts.in_memory += part.in_memory;
         counts.table_memory += part.table_memory;
-        if (!exec_is_lent(es) && part.expiring > 0 && part.in_memory > 0)
-            add_sampled_ttls(es, cache_keyspace(es->cache, database), &sum_ms, &sampled);
+        add_ttls(es, database, part, &sum_ms, &sampled);
     }
     if (exec->counted_keys != NULL) {
         counts.keys = (int64_t)exec->counted_keys[database].keys;
         counts.expiring = (int64_t)exec->counted_keys[database].expiring;
     }
-    double average_ms = sampled == 0 ? 0 : sum_ms / (double)sampled;
-    counts.ttl_ms = average_ms < (double)INT64_MAX ? (int64_t)average_ms : INT64_MAX;
+    counts.ttl_ms = compute_average_ms(sum_ms, sampled);
     return counts;
 }
 

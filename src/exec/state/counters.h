@@ -4,6 +4,8 @@
 
 #include "exec/state/request.h"
 
+struct exec_shard;
+
 /* Adds the lookups of a request that another node has executed for this node to the counters. */
 void counters_add_lookups(struct exec *exec, uint64_t hits, uint64_t misses);
 
@@ -27,6 +29,7 @@ struct exec_database_counts {
  * mode, all shards are counted; the numbers of the others may be some milliseconds old.
  * O(shards). */
 struct exec_database_counts counters_of_database(const struct exec *exec, int database);
+int64_t counters_shard_average_ttl_ms(const struct exec_shard *es, int database); /* as ttl_ms */
 
 /* Returns the first database with at least the number `from` that may have keys; DATABASE_MAX:
  * there is none. */

@@ -165,8 +165,8 @@ static struct lent_database find_database_from(const struct exec_shard *es, int 
     ASSERT(number >= 0 && number <= DATABASE_MAX);
     if (shard_is_remote(es->shard)) {
         struct remote_database found = remote_shard_find_database(&es->remote, number);
-        return (struct lent_database){found.number,
-                                      {.keys = found.keys, .expiring = found.expiring}};
+        return (struct lent_database){
+            found.number, {.keys = found.keys, .expiring = found.expiring, .ttl_ms = found.ttl_ms}};
     }
     if (!exec_is_lent(es)) {
         const struct keyspace *keyspace = cache_keyspace_from(es->cache, number);

@@ -25,10 +25,12 @@ bool remote_shard_read_summary(struct remote_shard *remote, struct bytes summary
     for (uint32_t first = 0; fields.rest.size > 0;) {
         uint32_t number = read_u32(&fields);
         uint64_t keys = read_u64(&fields), expiring = read_u64(&fields);
+        uint64_t ttl_ms = read_u64(&fields);
         if (fields.is_short || number < first || number >= DATABASE_MAX || keys > COUNT_MAX ||
-            expiring > COUNT_MAX)
+            expiring > COUNT_MAX || ttl_ms > INT64_MAX)
             return false;
-        struct remote_database database = {(int)number, (int64_t)keys, (int64_t)expiring};
+        struct remote_database database = {(int)number, (int64_t)keys, (int64_t)expiring,
+                                           (int64_t)ttl_ms};
         buf_append(&remote->databases, bytes_of(&database, sizeof(database)));
         first = number + 1;
     }

@@ -2,7 +2,8 @@
  * leader announces a *summary*, which loan.h and exec/catalog/following.h use in place of the
  * object cache:
  *
- *   summary := data_size:le64 position_size:le32 position (database:le32 keys:le64 expiring:le64)*
+ *   summary  := data_size:le64 position_size:le32 position database*
+ *   database := number:le32 keys:le64 expiring:le64 average_ttl_ms:le64
  *
  * `position` has the data of the catalog entry CATALOG_UPSTREAM_POSITION. The databases ascend. */
 #pragma once
@@ -12,7 +13,7 @@
 
 struct remote_database {
     int number;
-    int64_t keys, expiring;
+    int64_t keys, expiring, ttl_ms;
 };
 
 struct remote_shard {

@@ -593,7 +593,7 @@ bool store_import_adopt(struct store *store, struct store_import *import)
     store_reset_after_import(store, &target->meta);
     store->hold = STORE_HOLD_NONE;
     store->has_closed_tables |= is_clone(target) && store->kv->ops->open_tables != NULL;
-    store->counters.imports += !target->has_no_rows;
+    store->counters.imports += !target->has_no_rows && !is_clone(target);
     store->counters.deletions += target->has_no_rows;
     import->state = STORE_IMPORT_ADOPTED;
     return true;

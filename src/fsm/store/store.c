@@ -346,17 +346,24 @@ struct store_meta store_flushed(const struct store *store)
     return meta_to_store_meta(&store->flushed);
 }
 
-/* Returns whether the entry only records the progress of transactions and forwarded requests. */
-static bool has_only_protocol_rows(const struct entry *entry)
+/* False for the progress of transactions and forwarded requests, and for users and settings. */
+static bool affects_rdb_file(struct bytes key)
+{
+    uint8_t kind = key.data[0];
+    if (kind == ROW_KIND_META && key.size > 2 && key.data[1] == ROW_META_CATALOG)
+        return key.data[2] == ROW_CATALOG_LIBRARY;
+    return !row_kind_is_of_transactions(kind) && kind != ROW_KIND_FINISH &&
+           kind != ROW_KIND_REQUEST && kind != ROW_KIND_CHANGES;
+}
+
+static bool changes_rdb_file(const struct entry *entry)
 {
     struct row row;
     for (struct bytes rest = entry_rows(entry); rows_next(&rest, &row) == ROWS_OK;) {
-        uint8_t kind = row.key.data[0];
-        if (!row_kind_is_of_transactions(kind) && kind != ROW_KIND_FINISH &&
-            kind != ROW_KIND_REQUEST && kind != ROW_KIND_CHANGES)
-            return false;
+        if (affects_rdb_file(row.key))
+            return true;
     }
-    return true;
+    return false;
 }
 
 /* A split entry with an invalid `M split` begins no hold, because no child could be cloned. */
@@ -377,7 +384,7 @@ static void apply_rows(struct store *store, struct entry *entry)
         store_note_deletes(store);
     if (counts.key_rows > 0)
         store->counters.changes += counts.key_rows;
-    else if (counts.rows > 0 && !has_only_protocol_rows(entry))
+    else if (counts.rows > 0 && !counts.has_split_rows && changes_rdb_file(entry))
         store->counters.changes++;
     store->applied.stamp_us = entry_stamp_us(entry);
     lineage_add(&store->applied.lineage, entry->index, entry->term, entry_stamp_us(entry));

@@ -409,7 +409,8 @@ struct store_counters {
     uint64_t changes;
     /* Increases whenever the store receives or finds work that would free disk space. */
     uint64_t deletions;
-    /* Number of exports that have begun, and of imports that have replaced the rows. */
+    /* Number of exports that have begun, and of imports that have replaced the rows by those of
+     * another node. */
     uint64_t exports, imports;
 };
 struct store_counters store_counters(const struct store *store);

@@ -167,16 +167,25 @@ bool archive_use(struct archive *archive, enum archive_kind kind)
 
 /* ---- entries ---- */
 
+struct entry_content {
+    bool has_stream, has_changes;
+};
+
+static struct entry_content find_content(const struct entry *entry)
+{
+    struct bytes rows = entry_rows(entry), changes;
+    bool has_stream = changes_find(rows, &changes);
+    return (struct entry_content){has_stream, has_stream ? changes.size > 0 : rows.size > 0};
+}
+
 bool archive_entry_has_stream(const struct entry *entry)
 {
-    struct bytes changes;
-    return changes_find(entry_rows(entry), &changes);
+    return find_content(entry).has_stream;
 }
 
 bool archive_entry_has_changes(const struct entry *entry)
 {
-    struct bytes rows = entry_rows(entry), changes;
-    return changes_find(rows, &changes) ? changes.size > 0 : rows.size > 0;
+    return find_content(entry).has_changes;
 }
 
 /* ---- each turn ---- */
@@ -231,11 +240,12 @@ static bool examine_entries(struct archive_shard *as)
         const struct entry *entry = shard_applied_entry(as->shard, ++seen->index);
         if (entry->kind != ENTRY_ROWS)
             continue;
-        if (!archive_entry_has_stream(entry))
+        struct entry_content content = find_content(entry);
+        if (!content.has_stream)
             seen->on_since_us = 0;
         else if (seen->on_since_us == 0)
             seen->on_since_us = entry_stamp_us(entry);
-        if (archive_entry_has_changes(entry))
+        if (content.has_changes)
             seen->changed_us = entry_stamp_us(entry);
     }
     return true;

@@ -53,7 +53,7 @@ void finding_metrics_update(struct observe *observe)
         return;
     if (state->query == NULL) {
         state->query = query_new(&observe->queries);
-        survey_query_members(&observe->cluster, state->query);
+        survey_query_members(&observe->cluster, state->query, QUESTION_INFO);
         state->due_us = now_us + ANSWER_WAIT_US;
         return;
     }

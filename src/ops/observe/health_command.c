@@ -213,6 +213,6 @@ void observe_health_command(struct call *c)
     }
     struct query *query = query_new(&observe->queries);
     if (c->argc == 2)
-        survey_query_members(&observe->cluster, query);
+        survey_query_members(&observe->cluster, query, QUESTION_INFO);
     query_wait(query, c, finish_survey);
 }

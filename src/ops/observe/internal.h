@@ -4,9 +4,10 @@
 #include "ops/cluster/cluster_state.h"
 #include "ops/observe/finding_metrics.h"
 #include "raft/rpc/queries.h"
+#include "ops/observe/big_key_survey.h"
 
 /* The first byte of a question to another node. The numbers are part of the format. */
-enum question_kind { QUESTION_INFO = 0, QUESTION_COMMAND = 1 };
+enum question_kind { QUESTION_INFO = 0, QUESTION_COMMAND = 1, QUESTION_BIG_KEYS = 2 };
 
 struct observe {
     struct cluster_state cluster;
@@ -18,4 +19,5 @@ struct observe {
     struct history *history;
     struct queries queries;
     struct finding_metrics finding_metrics;
+    struct big_key_survey big_keys;
 };

@@ -2,7 +2,6 @@
 
 #include "commands/core/call.h"
 #include "data/registry/types.h"
-#include "exec/background/big_keys.h"
 #include "exec/state/leader.h"
 #include "ops/observe/internal.h"
 #include "ops/observe/reply_fields.h"
@@ -89,17 +88,18 @@ void observe_keyshard_command(struct call *c)
 
 void observe_bigkeys_command(struct call *c)
 {
-    const struct observe *observe = call_context(c);
-    const struct big_key_list *list = big_keys_request(observe->cluster.exec);
+    struct observe *observe = call_context(c);
+    struct big_key_list list;
+    big_key_survey_request(observe, &list);
     struct reply *reply = &c->reply;
     reply_map(reply, 4);
     field_number(reply, "node", observe->cluster.identity->node_id);
     reply_bulk_string(reply, "complete");
-    reply_bool(reply, list->is_complete);
-    field_number(reply, "time", list->start_wall_us / 1000);
+    reply_bool(reply, big_key_list_is_complete(&list));
+    field_number(reply, "time", list.start_wall_us / 1000);
     reply_bulk_string(reply, "keys");
     size_t head_at = reply_defer(reply), count = 0;
-    for (const struct big_key *key = list->keys; key < list->keys + list->count; key++) {
+    for (const struct big_key *key = list.keys; key < list.keys + list.count; key++) {
         if (!users_may_read_key(c->session, buf_bytes(&key->name)))
             continue;
         reply_map(reply, 6);
@@ -110,6 +110,7 @@ void observe_bigkeys_command(struct call *c)
         count++;
     }
     reply_defer_array(reply, head_at, count);
+    big_key_list_fini(&list);
 }
 
 void observe_reply_slots(struct call *c, uint64_t since_ms)

@@ -10,6 +10,7 @@
 #include "ops/observe/node_info.h"
 #include "server/request/requests.h"
 #include "server/server.h"
+#include "exec/background/big_keys.h"
 
 struct observe *observe_new(struct command_table *table)
 {
@@ -23,6 +24,7 @@ void observe_free(struct observe *observe)
     if (observe == NULL)
         return;
     finding_metrics_fini(&observe->finding_metrics);
+    big_key_survey_fini(&observe->big_keys);
     queries_fini(&observe->queries);
     history_free(observe->history);
     events_free(observe->events);
@@ -40,9 +42,12 @@ static bool serve_question(void *context, struct bytes question, struct buf *out
     const struct observe *observe = context;
     if (question.data[0] == QUESTION_COMMAND)
         return node_command_serve(observe->requests, question, out);
-    if (question.data[0] != QUESTION_INFO)
+    if (question.data[0] == QUESTION_INFO)
+        node_info_append(observe->metrics, observe->sessions, out);
+    else if (question.data[0] == QUESTION_BIG_KEYS)
+        big_key_list_append(out, big_keys_request(observe->cluster.exec));
+    else
         return false;
-    node_info_append(observe->metrics, observe->sessions, out);
     return true;
 }
 
@@ -68,6 +73,7 @@ void observe_update(struct observe *observe)
     history_update(observe->history, *observe->cluster.now);
     queries_serve(&observe->queries);
     finding_metrics_update(observe);
+    big_key_survey_update(observe);
 }
 
 void observe_explain_unreadiness(const struct observe *observe, struct buf *out)

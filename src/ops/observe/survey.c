@@ -4,7 +4,7 @@
 
 #include "base/util/mem.h"
 #include "exec/catalog/upstream_entries.h"
-#include "ops/observe/internal.h"
+#include "raft/rpc/queries.h"
 
 enum { SILENT_MS = 2000 }; /* a member without a message for this long is down */
 
@@ -14,9 +14,9 @@ static bool survey_can_reach(const struct member_state *member)
 }
 
 /* A member that is down is not queried, so that the reply does not wait for it. */
-void survey_query_members(const struct cluster_state *cluster, struct query *query)
+void survey_query_members(const struct cluster_state *cluster, struct query *query,
+                          uint8_t question)
 {
-    static const uint8_t question = QUESTION_INFO;
     struct member_state members[MEMBER_STATES_MAX];
     size_t count = raft_describe_members(cluster, members);
     for (size_t i = 0; i < count; i++) {

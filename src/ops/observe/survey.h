@@ -39,7 +39,9 @@ struct survey *survey_new(const struct cluster_state *cluster, const struct quer
                           struct bytes own_info);
 void survey_free(struct survey *survey);
 
-void survey_query_members(const struct cluster_state *cluster, struct query *query);
+/* Sends an enum question_kind to the other members, unless they are known to be down. */
+void survey_query_members(const struct cluster_state *cluster, struct query *query,
+                          uint8_t question);
 
 /* Returns the node that has described itself as the leader of the shard in the highest known term,
  * or NULL. */

@@ -42,6 +42,7 @@ struct shard_directory {
     struct known_node nodes[RPC_NODES_MAX];
     struct known_shard *shards;
     uint32_t shard_count; /* in the last reports */
+    bool holds_shards;    /* the same */
     uint32_t placed_count;
     uint64_t complete_us, changes_us; /* when they were sent, in microseconds since boot */
     uint64_t table_due_us;            /* for send_table */
@@ -214,6 +215,7 @@ static bool is_complete_report_due(const struct shard_directory *directory)
             return true;
     }
     return directory->shard_count != replicas->shard_count ||
+           directory->holds_shards != directory->options->config->holds_shards ||
            directory->options->now->boot_us - directory->complete_us >= COMPLETE_US;
 }
 
@@ -276,6 +278,7 @@ void shard_directory_send(struct shard_directory *directory)
     struct buf announcements = {0};
     append_announcements(directory, is_complete, &announcements);
     directory->shard_count = directory->options->replicas->shard_count;
+    directory->holds_shards = directory->options->config->holds_shards;
     directory->changes_us = now_us;
     directory->complete_us = is_complete ? now_us : directory->complete_us;
     for (size_t i = 0; i < rpc_node_count(rpc) && (is_complete || announcements.size > 0); i++)

@@ -3,8 +3,9 @@
  * it leads (raft/group/remote.h). base/net/PEER.md has the encoding.
  *
  * A complete report is sent on each new link, after each change of a leadership, and every second.
- * In between, the shards that have applied entries are announced every DIRECTORY_CHANGES_US. While
- * the directory is off, a node sends only its slot table, after a split. */
+ * In between, the shards that have applied entries are announced every DIRECTORY_CHANGES_US, or at
+ * once if their members have changed. While the directory is off, a node sends only its slot table,
+ * after a split. */
 #pragma once
 
 #include "base/codec/split_rows.h"

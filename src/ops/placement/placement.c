@@ -194,8 +194,8 @@ static void describe_nodes(struct placement *placement, const struct members *me
             .id = member->node,
             .zone = zone,
             .contact = find_contact(placement, member->node),
-            .is_leaving =
-                !report->holds_shards || membership_must_leave(options->membership, member->node),
+            .is_leaving = !report->holds_shards || placement_is_drained(placement, member->node),
+            .is_surplus = membership_exceeds_node_max(options->membership, member->node),
             .is_ready =
                 member->is_voter && !report->is_sick &&
                 membership_can_reach(options->membership, options->now->boot_us, member->node),
@@ -242,7 +242,7 @@ static void describe_shard(struct placement *placement, const struct members *cl
         if (known == NULL || membership_is_being_replaced(options->membership, known) ||
             (known->store_id != member->store_id && known->store_id != 0 &&
              member->store_id != 0)) {
-            out->stranger = member->node;
+            out->former_member = member->node;
             continue;
         }
         out->members |= UINT64_C(1) << (known - cluster->at);
@@ -415,8 +415,13 @@ static void explain_obstacle(const struct placement *placement, struct buf *out)
                    "conf/guide/recovery.md",
                    shard);
         break;
-    case PLANNER_FEW_NODES:
     case PLANNER_FEW_ZONES:
+        buf_printf(out,
+                   "node %" PRIu64 " is above node-max-file but the last one of its zone; raise "
+                   "the number or set its holds-shards to no",
+                   placement->plan.obstacle.node);
+        break;
+    case PLANNER_FEW_NODES:
         buf_printf(out, "no other node can take a replica of shard %u; add a node", shard);
         break;
     case PLANNER_NO_ROOM_FOR_REPLICA:
@@ -453,7 +458,6 @@ bool placement_may_drain(struct placement *placement, uint64_t node, struct buf 
         return false;
     }
     read_replicas(placement);
-    configure_membership(placement);
     update_view(placement);
     if (placement->replicas == 0 || !has_all_reports(placement)) {
         buf_append_string(error, "the disks of the other nodes are not known here yet, try again");
@@ -514,10 +518,8 @@ static void collect(void *context, struct metric_output *out)
     struct placement *placement = context;
     struct buf obstacle = {0};
     read_replicas(placement);
-    if (placement_is_on(placement)) {
-        configure_membership(placement);
+    if (placement_is_on(placement))
         update_plan(placement);
-    }
     if (!shard_has_own_member(shard_at(placement, 0))) /* Its directory is outdated. */
         placement->plan = (struct planner_plan){.is_waiting = true};
     explain_obstacle(placement, &obstacle);

@@ -24,7 +24,7 @@ struct planner {
     bool replaces_dead;
     /* For each node, as after the moves that have begun or are ordered. */
     uint64_t load[PLANNER_NODES_MAX], room[PLANNER_NODES_MAX];
-    uint32_t arrivals[PLANNER_NODES_MAX];
+    uint32_t incoming[PLANNER_NODES_MAX];
     bool is_busy[SLOT_TABLE_SHARDS_MAX]; /* The shard gets no further order. */
 };
 
@@ -54,6 +54,30 @@ static uint32_t count_zones(const struct planner_view *view, uint64_t set)
     return count_of(zones);
 }
 
+static bool lacks_zones(const struct planner_view *view, uint64_t before, uint64_t after)
+{
+    return count_zones(view, after) < view->replicas &&
+           count_zones(view, after) < count_zones(view, before);
+}
+
+/* A surplus node that is not up is of no use to its zone. */
+static uint64_t find_leaving_nodes(const struct planner_view *view)
+{
+    uint64_t staying = 0, leaving = 0;
+    for (uint32_t at = 0; at < view->node_count; at++)
+        *(view->nodes[at].is_leaving ? &leaving : &staying) |= bit(at);
+    for (uint32_t at = view->node_count; at-- > 0;) {
+        const struct planner_node *node = &view->nodes[at];
+        uint64_t rest = staying & ~bit(at);
+        if (!node->is_surplus || (node->contact == PLANNER_UP && count_of(rest) >= view->replicas &&
+                                  lacks_zones(view, staying, rest)))
+            continue;
+        staying = rest;
+        leaving |= bit(at);
+    }
+    return leaving;
+}
+
 /* ---- loads ---- */
 
 static uint64_t weight_of(const struct planner_shard *shard)
@@ -72,9 +96,9 @@ static double use_of(const struct planner *planner, uint32_t at, uint64_t added)
     return (double)(planner->load[at] + added) / (double)planner->view->nodes[at].capacity;
 }
 
-static void expect_arrival(struct planner *planner, const struct planner_shard *shard, uint32_t at)
+static void count_incoming(struct planner *planner, const struct planner_shard *shard, uint32_t at)
 {
-    planner->arrivals[at]++;
+    planner->incoming[at]++;
     planner->room[at] -= room_for(shard) < planner->room[at] ? room_for(shard) : planner->room[at];
 }
 
@@ -87,9 +111,9 @@ static void begin(struct planner *planner)
         planner->all |= bit(at);
         planner->up |= node->contact == PLANNER_UP ? bit(at) : 0;
         planner->dead |= node->contact == PLANNER_DEAD ? bit(at) : 0;
-        planner->leaving |= node->is_leaving ? bit(at) : 0;
         planner->room[at] = node->room;
     }
+    planner->leaving = find_leaving_nodes(view);
     /* So many silent nodes are more likely cut off than dead, and their data may fit nowhere. */
     planner->replaces_dead = 4 * count_of(planner->all & ~planner->up) <= view->node_count;
     for (uint32_t id = 1; id < view->shard_count; id++) {
@@ -97,7 +121,7 @@ static void begin(struct planner *planner)
         FOR_EACH_NODE(shard->members, at)
             planner->load[at] += weight_of(shard);
         FOR_EACH_NODE(shard->members & ~shard->voters, at)
-            expect_arrival(planner, shard, at);
+            count_incoming(planner, shard, at);
         planner->is_busy[id] = !shard->has_leader || shard->is_splitting;
         planner->plan->is_waiting |= planner->is_busy[id] || shard->is_sweeping;
     }
@@ -118,7 +142,7 @@ static void note_obstacle(struct planner *planner, enum planner_obstacle kind, u
 static void check_majority(struct planner *planner, uint32_t id)
 {
     const struct planner_shard *shard = &planner->view->shards[id];
-    uint32_t voters = count_of(shard->voters) + (shard->stranger != 0);
+    uint32_t voters = count_of(shard->voters) + (shard->former_member != 0);
     if (!shard->has_leader && voters > 0 && 2 * count_of(shard->voters & planner->up) <= voters)
         note_obstacle(planner, PLANNER_NO_MAJORITY, id, 0);
 }
@@ -156,7 +180,7 @@ static uint32_t find_hopeless_learner(const struct planner *planner,
 {
     FOR_EACH_NODE(shard->members & ~shard->voters, at) {
         const struct planner_node *node = &planner->view->nodes[at];
-        if (node->contact != PLANNER_UP || node->is_leaving || node->room == 0)
+        if (node->contact != PLANNER_UP || (planner->leaving & bit(at)) != 0 || node->room == 0)
             return at;
     }
     return NOBODY;
@@ -168,12 +192,12 @@ static void continue_move(struct planner *planner, uint32_t id)
     const struct planner_shard *shard = &view->shards[id];
     bool has_learner = shard->members != shard->voters;
     bool has_surplus = count_of(shard->members) > view->replicas;
-    if (planner->is_busy[id] || (shard->stranger == 0 && !has_learner && !has_surplus))
+    if (planner->is_busy[id] || (shard->former_member == 0 && !has_learner && !has_surplus))
         return;
     planner->is_busy[id] = true;
     planner->plan->move_count++;
-    if (shard->stranger != 0) {
-        add_order(planner, id, shard->stranger, false);
+    if (shard->former_member != 0) {
+        add_order(planner, id, shard->former_member, false);
         return;
     }
     uint32_t at = find_hopeless_learner(planner, shard);
@@ -189,7 +213,7 @@ static void continue_move(struct planner *planner, uint32_t id)
 
 /* ---- additions ---- */
 
-/* Returns the nodes that could get a replica of the shard, now or after their present arrivals. */
+/* Returns the nodes that could get a replica of the shard, now or after their incoming replicas. */
 static uint64_t find_candidates(const struct planner *planner, const struct planner_shard *shard,
                                 uint64_t room)
 {
@@ -227,11 +251,11 @@ static void add_replica(struct planner *planner, uint32_t id, uint32_t at)
     if (count_of(shard->members) >= planner->view->replicas)
         planner->load[choose_surplus(planner, shard->members | bit(at))] -= weight_of(shard);
     bool is_repair = count_of(shard->members & ~planner->dead) < planner->view->replicas;
-    if (planner->arrivals[at] >= (is_repair ? PLANNER_ARRIVALS_MAX : 1)) {
+    if (planner->incoming[at] >= (is_repair ? PLANNER_INCOMING_MAX : 1)) {
         planner->plan->is_waiting = true;
         return;
     }
-    expect_arrival(planner, shard, at);
+    count_incoming(planner, shard, at);
     planner->plan->move_count++;
     add_order(planner, id, planner->view->nodes[at].id, true);
 }
@@ -434,6 +458,10 @@ void planner_plan(const struct planner_view *view, struct planner_plan *out)
         continue_move(&planner, id);
     }
     add_missing_replicas(&planner);
+    FOR_EACH_NODE(planner.all & ~planner.leaving, at) {
+        if (view->nodes[at].is_surplus)
+            note_obstacle(&planner, PLANNER_FEW_ZONES, 0, view->nodes[at].id);
+    }
     for (uint32_t id = 1; id < view->shard_count; id++)
         add_missing_zone(&planner, id);
     /* Smaller shards are better to move. */
@@ -463,16 +491,14 @@ static bool has_room_for_all(const struct planner_view *view, uint64_t staying)
 
 enum planner_obstacle planner_check_removal(const struct planner_view *view, uint32_t position)
 {
-    uint64_t before = 0;
-    for (uint32_t at = 0; at < view->node_count; at++)
-        before |= view->nodes[at].is_leaving ? 0 : bit(at);
+    uint64_t all = view->node_count == PLANNER_NODES_MAX ? UINT64_MAX : bit(view->node_count) - 1;
+    uint64_t before = all & ~find_leaving_nodes(view);
     uint64_t after = before & ~bit(position);
     if (after == before)
         return PLANNER_NO_OBSTACLE;
     if (count_of(after) < view->replicas)
         return PLANNER_FEW_NODES;
-    if (count_zones(view, after) < view->replicas &&
-        count_zones(view, after) < count_zones(view, before))
+    if (lacks_zones(view, before, after))
         return PLANNER_FEW_ZONES;
     return has_room_for_all(view, after) ? PLANNER_NO_OBSTACLE : PLANNER_NO_ROOM_FOR_REPLICA;
 }

@@ -16,7 +16,7 @@ enum {
     PLANNER_NODES_MAX = 64,
     /* Missing replicas that one node receives at a time. It receives the others one after the
      * other, because clients need the disks and processors, too. */
-    PLANNER_ARRIVALS_MAX = 2,
+    PLANNER_INCOMING_MAX = 2,
     PLANNER_SHARDS_PER_NODE = 4, /* Shards are split until each node can lead so many. */
 };
 
@@ -27,6 +27,7 @@ struct planner_node {
     uint32_t zone; /* equal for the nodes of a zone; below PLANNER_NODES_MAX */
     enum planner_contact contact;
     bool is_leaving;   /* It is drained, or takes no shards. */
+    bool is_surplus;   /* Its number is too high: it leaves, unless the shards need its zone. */
     bool is_ready;     /* It is a healthy voter of shard 0, so it may get a replica now. */
     uint64_t capacity; /* bytes of its disk; not 0 */
     uint64_t room;     /* free bytes above the reserve */
@@ -40,7 +41,7 @@ struct planner_shard {
     uint64_t size;            /* bytes */
     uint64_t members, voters; /* a bit for each position in `nodes` */
     /* A member that has left the cluster, or has lost its data directory; 0: there is none. */
-    uint64_t stranger;
+    uint64_t former_member;
 };
 
 struct planner_view {
@@ -63,7 +64,7 @@ enum planner_obstacle {
     PLANNER_NO_OBSTACLE,
     PLANNER_NO_MAJORITY,
     PLANNER_FEW_NODES,
-    PLANNER_FEW_ZONES, /* only from planner_check_removal */
+    PLANNER_FEW_ZONES, /* without `node` */
     PLANNER_NO_ROOM_FOR_REPLICA,
     PLANNER_MANY_SILENT,
     PLANNER_NO_ROOM_FOR_SPLIT, /* of `node` */

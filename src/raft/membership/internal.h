@@ -94,8 +94,6 @@ bool membership_has_quorum_without(const struct membership *membership, uint32_t
  * a learner counts, too, because it is promoted whatever its role in shard 0 is. */
 bool membership_may_vote_in_other_shard(const struct membership *membership, uint64_t node);
 
-bool membership_exceeds_node_max(const struct membership *membership, uint64_t node);
-
 /* ---- proposals.c ---- */
 
 /* Proposes a change of members. Returns false if this is not possible now; the caller tries again

@@ -120,6 +120,7 @@ size_t membership_joining_count(const struct membership *membership);
 const struct member *membership_joining_at(const struct membership *membership, size_t position);
 bool membership_is_leaving(const struct membership *membership, uint64_t node);
 
+bool membership_exceeds_node_max(const struct membership *membership, uint64_t node);
 /* True if the node is drained, or if its number exceeds node_max_file. */
 bool membership_must_leave(const struct membership *membership, uint64_t node);
 /* True while this node still votes, although its number exceeds node_max_file. */

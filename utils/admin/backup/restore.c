@@ -31,12 +31,12 @@
 #include "base/codec/redis_version.h"
 #include "restore_id.h"
 #include "times.h"
+#include "ops/placement/planner.h"
 
 /* Each restore makes a cluster of its own. If the number could be chosen, the restores on three
  * machines would start with the same list, and would all accept writes. With a fixed number, the
  * start of the other nodes refuses the directory (node/directory.c). */
 enum { RESTORED_NODE = 1 };
-enum { SHARDS_PER_NODE = 4 }; /* with --cluster; the cluster would split until it has so many */
 
 struct restoration {
     struct tool *tool;
@@ -123,7 +123,7 @@ static enum tool_exit choose_slot_rules(struct restoration *work)
     struct slot_setting setting = {.rules = work->chain->slot_rules};
     if (groups != NULL && !slot_setting_parse(&groups, count, false, &setting, &work->error))
         return TOOL_UNABLE;
-    uint64_t least = work->cluster.count * (uint64_t)SHARDS_PER_NODE;
+    uint64_t least = work->cluster.count * (uint64_t)PLANNER_SHARDS_PER_NODE;
     if (work->shard_count == 0)
         work->shard_count = work->chain->shard_count > least ? work->chain->shard_count : least;
     work->slot_rules = setting.rules;
