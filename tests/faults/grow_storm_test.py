@@ -88,12 +88,17 @@ def test_nine_nodes_store_twice_the_disk_of_one_and_shrink_only_after_deletions(
         for batch in batches(count):
             same(set(client.pipeline(*[("SET", at, value_of(at)) for at in batch])), {b"OK"})
         check_values(cluster.client(9, timeout=PATIENCE), count)
-        assert b"no room" in begin_removal(cluster, 9)
+        # Eight disks may be enough, depending on the garbage. Six would be completely full.
+        last = 9
+        while (reply := begin_removal(cluster, last)) == b"OK":
+            end_removal(cluster, last)
+            last -= 1
+        assert b"no room" in reply and last > 6, (reply, last)
 
         kept = count // 10
         for batch in batches(count):
             client.pipeline(*[("DEL", at) for at in batch if at >= kept])
-        for number in reversed(NEW_NODES):
+        for number in range(last, 3, -1):
             wait_for(lambda: begin_removal(cluster, number) == b"OK", 2 * PATIENCE, "more room")
             end_removal(cluster, number)
         same(client("DBSIZE"), kept)
