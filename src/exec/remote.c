@@ -4,12 +4,12 @@
 #include "base/codec/txn_history.h"
 #include "data/keyspace/catalog.h"
 #include "exec/replica/txn_positions.h"
+#include "exec/state/counters.h"
 #include "exec/state/loan.h"
 #include "exec/state/state.h"
 #include "raft/group/active_set.h"
 #include "raft/group/remote.h"
 #include "router/forward/origin.h"
-#include "exec/state/counters.h"
 
 void exec_append_summary(const struct exec *exec, uint32_t shard, struct buf *out)
 {

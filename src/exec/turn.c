@@ -22,6 +22,7 @@
 #include "exec/request/replica.h"
 #include "exec/split/splitter.h"
 #include "exec/state/block.h"
+#include "exec/state/counters.h"
 #include "exec/state/events.h"
 #include "exec/state/gate.h"
 #include "exec/state/large_entry.h"
@@ -33,7 +34,6 @@
 #include "exec/txn/wire.h"
 #include "exec/warm/warm.h"
 #include "router/forward/origin.h"
-#include "exec/state/counters.h"
 
 enum { EMPTY_ENTRY_SIZE = 128 }; /* in the WAL, with the header of a batch, at most */
 

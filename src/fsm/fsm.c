@@ -140,7 +140,7 @@ static void submit_flush_when_synced(struct fsm *fsm, const struct fsm_flush_pol
     ASSERT(fsm->flush.applied_index <= store_applied_index(fsm->store));
     if (fsm->flush.applied_index > wal_synced_index && !NODE_MUTANT(flush_ahead_of_log))
         return;
-    /* The one thread of the worker keeps flushes and maintenance apart. */
+    /* The one thread of the worker keeps flushes and the jobs that write apart. */
     if (fsm->work == NULL && fsm->frozen_cost < policy->inline_bytes_max) {
         fsm->flush_state = FSM_FLUSH_RUNNING;
         fsm->flush.job.run(&fsm->flush.job);

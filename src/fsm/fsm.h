@@ -66,9 +66,8 @@ struct fsm_flush_policy {
     bool lacks_room; /* start no flush: the disk has no room for it (store_disk_space_needed) */
     bool deletes_lack_room; /* see store_set_deletes_lack_room */
     enum store_pace pace;
-    /* Not NULL while any shard of the node splits. Its clients then wait for the store worker. So
-     * no job that frees disk space begins, and those that only wait for LevelDB run on this worker.
-     */
+    /* Not NULL while any shard of the node splits, whose clients wait for the store worker. Then no
+     * job that frees disk space begins, and those that only wait for LevelDB run on this worker. */
     struct worker *waiting_worker;
     bool is_last; /* the process ends after this flush, so it frees no more disk space */
 };

@@ -747,6 +747,6 @@ static inline void cache_end_delta(struct object_cache *cache)
     cache->delta_slot = 0;
 }
 
-/* Drops all objects, because some keys belong to another shard now. REQUIRES: all
- * changes are applied, and no key is being loaded. O(databases). */
+/* Drops all objects, because some keys belong to another shard now. REQUIRES: all changes are
+ * applied, and no key is being loaded. O(databases). */
 void cache_forget_keys(struct object_cache *cache);

@@ -84,8 +84,8 @@ static struct paging_policy choose_sizes(const struct exec *exec)
     if (limits->evicts_from_memory) /* All data are in memory. */
         return (struct paging_policy){
             .cache_min = UINT64_MAX, .cold_min = UINT64_MAX, .kept_min = UINT64_MAX};
-    uint64_t data_size = counters_data_size_before_turn(exec),
-             large = share_of_memory(exec, SHARE_IF_DATA_FIT);
+    uint64_t data_size = counters_data_size_before_turn(exec);
+    uint64_t large = share_of_memory(exec, SHARE_IF_DATA_FIT);
     bool fits = data_size <= exec_object_memory_max(exec);
     policy.cache_min = fits ? large : share_of_memory(exec, SHARE_IF_DATA_EXCEED);
     policy.cold_min = fits ? large : PAGED_SIZE_MIN;

@@ -290,8 +290,9 @@ void splitter_continue(struct splitter *splitter)
 
 bool splitter_needs_store_worker(const struct splitter *splitter)
 {
-    if (splitter->expecting != NULL)
-        return !shard_has_lost_rows(splitter->expecting) && shard_leader(splitter->expecting) != 0;
+    const struct shard *parent = splitter->expecting;
+    if (parent != NULL && !shard_has_lost_rows(parent) && shard_leader(parent) != 0)
+        return true;
     if (splitter->exec->shard_count == 1)
         return false;
     ACTIVE_SET_FOR_EACH(splitter->exec->replicas, id) {

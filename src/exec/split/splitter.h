@@ -16,8 +16,8 @@ void splitter_free(struct splitter *splitter); /* NULL is legal. REQUIRES: its j
 /* To be called in each turn. Also ends the splits whose children have a majority with rows. */
 void splitter_continue(struct splitter *splitter);
 
-/* True from the order of a split until this node has cloned the parent, if it has its rows. False
- * while the parent has no leader that could continue. O(active shards). */
+/* True from the order of a split until this node has cloned the parent, if it has its rows. An
+ * order does not count while the parent has no leader. O(active shards). */
 bool splitter_needs_store_worker(const struct splitter *splitter);
 
 /* To be called after each applied entry. */

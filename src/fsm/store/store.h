@@ -13,7 +13,7 @@
  *
  *      flush        store_flush_begin .. store_flush_end                store worker
  *      read         store_read_begin .. store_read_end                  reader worker
- *      maintenance  store_maintenance_begin .. store_maintenance_end    store worker
+ *      maintenance  store_maintenance_begin .. store_maintenance_end    store worker, as a rule
  *
  * After an error from LevelDB the store refuses flushes and reads (L2). When the last reader has
  * finished, store_maintenance_begin returns a job that closes LevelDB, opens it again and reads the
@@ -201,8 +201,7 @@ bool store_is_being_cloned(const struct store *store);
 
 /* The keys of a child wait for the last flush of the parent, for the jobs before the clone, and for
  * the replay of LevelDB's log in the clone. So a store that expects a split keeps its memtable
- * small. The caller flushes it whenever the second function
- * says so. */
+ * small. The caller flushes it whenever the second function says so. */
 void store_expect_split(struct store *store, bool is_expected);
 bool store_split_needs_flush(const struct store *store);
 bool store_can_split_quickly(const struct store *store);

@@ -1,8 +1,8 @@
 #include "ops/observe/big_key_survey.h"
 
+#include "exec/background/big_keys.h"
 #include "ops/observe/internal.h"
 #include "ops/observe/survey.h"
-#include "exec/background/big_keys.h"
 
 enum { WAIT_MAX_US = 1000 * 1000 };
 

@@ -2,9 +2,9 @@
 #pragma once
 
 #include "ops/cluster/cluster_state.h"
+#include "ops/observe/big_key_survey.h"
 #include "ops/observe/finding_metrics.h"
 #include "raft/rpc/queries.h"
-#include "ops/observe/big_key_survey.h"
 
 /* The first byte of a question to another node. The numbers are part of the format. */
 enum question_kind { QUESTION_INFO = 0, QUESTION_COMMAND = 1, QUESTION_BIG_KEYS = 2 };

@@ -1,6 +1,7 @@
 #include "ops/observe/observe.h"
 
 #include "base/util/mem.h"
+#include "exec/background/big_keys.h"
 #include "ops/observe/commands.h"
 #include "ops/observe/events.h"
 #include "ops/observe/findings.h"
@@ -10,7 +11,6 @@
 #include "ops/observe/node_info.h"
 #include "server/request/requests.h"
 #include "server/server.h"
-#include "exec/background/big_keys.h"
 
 struct observe *observe_new(struct command_table *table)
 {

@@ -29,9 +29,9 @@
 #include "raft/membership/cluster_list.h"
 #include "base/codec/fields.h"
 #include "base/codec/redis_version.h"
+#include "ops/placement/planner.h"
 #include "restore_id.h"
 #include "times.h"
-#include "ops/placement/planner.h"
 
 /* Each restore makes a cluster of its own. If the number could be chosen, the restores on three
  * machines would start with the same list, and would all accept writes. With a fixed number, the
