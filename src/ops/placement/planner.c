@@ -64,13 +64,17 @@ static bool lacks_zones(const struct planner_view *view, uint64_t before, uint64
 static uint64_t find_leaving_nodes(const struct planner_view *view)
 {
     uint64_t staying = 0, leaving = 0;
-    for (uint32_t at = 0; at < view->node_count; at++)
-        *(view->nodes[at].is_leaving ? &leaving : &staying) |= bit(at);
-    for (uint32_t at = view->node_count; at-- > 0;) {
+    for (uint32_t at = 0; at < view->node_count; at++) {
         const struct planner_node *node = &view->nodes[at];
+        if (node->is_leaving || (node->is_surplus && node->contact != PLANNER_UP))
+            leaving |= bit(at);
+        else
+            staying |= bit(at);
+    }
+    for (uint32_t at = view->node_count; at-- > 0;) {
         uint64_t rest = staying & ~bit(at);
-        if (!node->is_surplus || (node->contact == PLANNER_UP && count_of(rest) >= view->replicas &&
-                                  lacks_zones(view, staying, rest)))
+        if (!view->nodes[at].is_surplus ||
+            (count_of(rest) >= view->replicas && lacks_zones(view, staying, rest)))
             continue;
         staying = rest;
         leaving |= bit(at);

@@ -178,8 +178,12 @@ static void the_last_surplus_node_of_a_zone_keeps_its_replicas_while_it_is_up(vo
     check_zones(3);
     view.nodes[4].contact = PLANNER_SILENT;
     settle();
+    assert_int_equal(plan.obstacle.node, 6);
+    check_zones(3);
+    view.nodes[5].contact = PLANNER_SILENT;
+    settle();
     assert_int_equal(plan.obstacle.kind, PLANNER_NO_OBSTACLE);
-    assert_int_equal(used_by(4), 0);
+    assert_int_equal(used_by(4) + used_by(5), 0);
 }
 
 static void a_split_and_a_removal_need_room(void **state)
