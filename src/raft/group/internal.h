@@ -121,6 +121,9 @@ struct shard {
 
 /* ---- shard.c ---- */
 void shard_note_truncation(struct shard *shard, uint64_t first);
+/* To be called after wal_put_reset. No index counts as synced until the reset is synced. Then the
+ * start of the log does, also if no entry follows: the flushes of a sweep wait for it. */
+void shard_await_log_reset(struct shard *shard);
 
 /* ---- wake.c ---- */
 

@@ -319,9 +319,7 @@ static bool start_shard(struct shard *shard, const struct shard_options *options
     if (fit == FIT_INSTALLED) {
         DURABLE_STEP_VOID(reset_put,
                           wal_put_reset(shard->wal, shard->id, group.base, applied.members));
-        shard->reset_batch = wal_collecting_batch(shard->wal);
-        /* no entry counts as synced until the reset of the log is synced */
-        shard->synced_index = 0;
+        shard_await_log_reset(shard);
     }
     return true;
 }

@@ -85,6 +85,13 @@ static void add_noop(struct shard *shard, uint64_t index)
     entry_log_append(&shard->log, entry);
 }
 
+void shard_await_log_reset(struct shard *shard)
+{
+    shard_note_truncation(shard, 0);
+    shard->reset_batch = wal_collecting_batch(shard->wal);
+    record_wal_batch(shard, shard->log.base, (struct raft_mark){0}, true);
+}
+
 /* Starts a new, empty log after the snapshot's index, because a snapshot has replaced the rows. */
 static void reset_log(struct shard *shard)
 {
@@ -101,13 +108,11 @@ static void reset_log(struct shard *shard)
     shard->compaction.base = shard->compaction.logged_flushed;
     shard->compaction.state = COMPACTION_NONE;
     shard->compaction.compact_to = applied.applied_index;
-    shard_note_truncation(shard, 0);
     if (!NODE_MUTANT(install_keeps_log))
         DURABLE_STEP_VOID(reset_put,
                           wal_put_reset(shard->wal, shard->id, shard->compaction.logged_flushed,
                                         applied.members));
-    shard->reset_batch = wal_collecting_batch(shard->wal);
-    record_wal_batch(shard, applied.applied_index, (struct raft_mark){0}, true);
+    shard_await_log_reset(shard);
 }
 
 /* Writes term and vote to the log. If a node lost them in a crash, it could vote twice in one

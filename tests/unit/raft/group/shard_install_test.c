@@ -197,8 +197,11 @@ static void an_install_that_was_cut_before_the_logs_reset_is_found_at_the_start(
     assert_int_equal(status.last, installed);
     assert_rows_from(side, installed - 9, installed);
     assert_false(shard_log_reset_is_durable(side->shard));
+    assert_int_equal(shard_synced_index(side->shard), 0);
     trio_turns(&trio, 60);
     assert_true(shard_log_reset_is_durable(side->shard));
+    /* The flush of a sweep waits for this, and another snapshot waits for that flush. */
+    assert_int_equal(shard_synced_index(side->shard), installed);
     uint64_t next = trio_propose(&trio, leader);
     side->wants_flush = true;
     trio_turns(&trio, 30);
