@@ -119,7 +119,9 @@ struct shard {
     struct shard_announced *announced; /* NULL: the cluster does not place its shards */
 };
 
-/* ---- shard.c ---- */
+/* ---- pending.c ---- */
+void shard_record_wal_batch(struct shard *shard, uint64_t index, struct raft_mark mark,
+                            bool is_log_reset);
 void shard_note_truncation(struct shard *shard, uint64_t first);
 /* To be called after wal_put_reset. No index counts as synced until the reset is synced. Then the
  * start of the log does, also if no entry follows: the flushes of a sweep wait for it. */
