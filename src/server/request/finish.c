@@ -6,12 +6,17 @@
 
 /* The event loop can execute further requests while the log's thread syncs those of the turn. This
  * saves more time than the thread switches cost if a turn has more writes than this. */
-enum { FEW_WRITES_MAX = 64 };
+/* With its HTTP, signature and JSON, the action of a service takes as long as several commands. */
+enum { FEW_WRITES_MAX = 64, WRITES_OF_ACTION = 4 };
 
 /* Counts the request for requests_only_write. is_gated: its reply waits at a gate. */
-static void note_completed_request(struct requests *requests, bool is_gated)
+static void note_completed_request(struct session *session, bool is_gated)
 {
-    requests->gated_in_turn += is_gated;
+    struct requests *requests = requests_of(session);
+    const struct command *command = session->last_command;
+    if (is_gated)
+        requests->gated_in_turn +=
+            command != NULL && command_is_service(command) ? WRITES_OF_ACTION : 1;
     if (!is_gated || requests->gated_in_turn > FEW_WRITES_MAX)
         requests->other_work_us = requests->sessions->now.boot_us;
 }
@@ -33,7 +38,7 @@ void session_finish_request(struct session *session, const struct exec_gate *gat
     if (session->request->result.has_published)
         order_note_messages(session);
     session->front_end->functions->end_request(session, gates, gate_count);
-    note_completed_request(requests_of(session), gate_count > 0);
+    note_completed_request(session, gate_count > 0);
     session_end_request(session, gates, gate_count);
     if (session->tracking != NULL)
         tracking_end_request(session);

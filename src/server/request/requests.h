@@ -66,7 +66,7 @@ struct requests {
     /* The last time when waiting for the disk would have delayed other work: a request whose reply
      * waits for no gate, or a turn with many requests. In microseconds since boot. */
     uint64_t other_work_us;
-    uint32_t gated_in_turn; /* number of requests of this turn whose replies wait at a gate */
+    uint32_t gated_in_turn; /* weighted count of the replies of this turn that wait at a gate */
 };
 
 /* A session with its requests that are under way: the current one, those at other nodes, and those
