@@ -16,7 +16,7 @@ from .base import OPTIONS, QUICK, benchmark_words, keep, say, say_headings, say_
 from quoin import Server, program  # noqa: E402 (base has found the test library)
 
 REQUESTS = 5000 if QUICK else 20000
-COMMANDS = ["GET", "SET"]
+COMMANDS = ["GET", "SET", "HSET"]
 
 
 def count_request(one, dump, command):

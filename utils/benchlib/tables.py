@@ -120,8 +120,9 @@ def with_indexes():
 def in_large_table():
     def of(count):
         return {"groups": count // PARTITION_ITEMS, "size": 100}
-    with Cluster(1) as small, table(small, "items", options=of(FEW)) as reference, \
-            Cluster(1) as large, table(large, "items", options=of(10 * MILLION)) as own:
+    # The port closes idle connections, so the long filling comes first.
+    with Cluster(1) as large, table(large, "items", options=of(10 * MILLION)) as own, \
+            Cluster(1) as small, table(small, "items", options=of(FEW)) as reference:
         compare(f"Query of 20 items among {10 * MILLION:,}, against {FEW:,}", "q", reference, own)
 
 
