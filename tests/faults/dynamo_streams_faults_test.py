@@ -182,6 +182,22 @@ def test_iterators_last_15_minutes_and_records_24_hours(shards):
         same(dynamo("ListStreams"), {"Streams": []})
 
 
+def test_decreases_of_the_throughput_are_counted_for_one_day():
+    def set_units(read, write):
+        units = {"ReadCapacityUnits": read, "WriteCapacityUnits": write}
+        table("UpdateTable", BillingMode="PROVISIONED", ProvisionedThroughput=units)
+        found = table.describe()["ProvisionedThroughput"]
+        return found["NumberOfDecreasesToday"], "LastIncreaseDateTime" in found
+    with server_with_clock() as (_, dynamo, set_clock):
+        next_morning = 25 * HOUR - int(time.time()) % (24 * HOUR)
+        set_clock(next_morning)
+        table = dynamo.create("billed", "p:N")
+        same([set_units(*units) for units in ((9, 9), (8, 9), (9, 8), (9, 9))],
+             [(0, False), (1, False), (2, True), (2, True)])
+        set_clock(next_morning + 24 * HOUR)
+        same([set_units(*units) for units in ((10, 10), (1, 1))], [(0, True), (1, True)])
+
+
 def test_expired_records_leave_no_rows():
     with server_with_clock(shards=2) as (server, dynamo, set_clock):
         table, _ = table_with_stream(dynamo, "gone", "p:N")

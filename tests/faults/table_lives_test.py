@@ -13,7 +13,7 @@ from cluster import shard_line
 from dynamo import (NOT_FOUND, DynamoCluster, DynamoServer, Table, expressions, item, plain,
                     table_definition)
 from growth import grow, holders
-from quoin import ask, same, wait_for
+from quoin import E, ask, same, wait_for
 from replica import download
 from resp import Error
 from stored_tables import Orders, Patient, order
@@ -178,6 +178,17 @@ def test_the_number_of_tables_and_the_size_of_their_definitions_have_limits():
         assert b"2500 tables" in replies[-1]
 
 
+def test_the_number_of_streams_has_a_limit():
+    switches = [action("UpdateTable", TableName="items", StreamSpecification=specification)
+                for specification in ({"StreamEnabled": True, "StreamViewType": "KEYS_ONLY"},
+                                      {"StreamEnabled": False})]
+    with DynamoServer(shards=1) as server, server.dynamo() as dynamo, server.client() as client:
+        dynamo.create("items", "id:S")
+        for _ in range(100):
+            same([one for one in client.pipeline(*switches * 100) if isinstance(one, Error)], [])
+        assert b"limit of 10000 streams" in client(*switches[0])
+
+
 # --- Clusters ---
 
 def test_a_follower_gets_the_definitions_by_a_snapshot_and_can_lead():
@@ -267,6 +278,19 @@ def test_tables_work_with_cluster_enabled(is_spread):
             orders = Orders(nodes.dynamo(2), name).create().fill(100)
             orders.add_colours()
             orders.check(nodes.dynamo(3), has_colours=True)
+
+
+def test_with_cluster_enabled_a_script_that_needs_a_second_shard_fails_and_changes_nothing():
+    with DynamoServer(shards=4, key_group="none") as server:
+        server.stop()
+        server.directives["cluster-enabled"] = "yes"
+        server.start()
+        with server.dynamo() as dynamo, server.client() as client:
+            table = dynamo.create("items", "id:N")
+            puts = [{"PutRequest": {"Item": item(id=number)}} for number in range(25)]
+            ask(client, ["EVAL", "return redis.call(unpack(ARGV))", 1, "key",
+                         *action("BatchWriteItem", RequestItems={"items": puts})], E("CROSSSLOT …"))
+            same(table.scan(), [])
 
 
 def test_a_grown_cluster_serves_tables_also_at_nodes_without_their_shards():

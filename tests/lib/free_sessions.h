@@ -39,8 +39,15 @@ static inline uint64_t digest_no_limits(const struct session *session)
     return 0;
 }
 
+static inline struct bytes name_default_user(const struct session *session)
+{
+    (void)session;
+    return BYTES_LITERAL("default");
+}
+
 static const struct exec_permissions ALL_PERMISSIONS = {
-    permit_script_command, permit_waiting_request, refuse_nothing, permit_key, digest_no_limits};
+    permit_script_command, permit_waiting_request, refuse_nothing, permit_key,
+    digest_no_limits,      name_default_user};
 
 static inline void ignore_report(enum exec_moment moment, const struct exec_inner *inner)
 {

@@ -6,7 +6,7 @@ import json
 import pytest
 
 from aws import sign
-from dynamo import DynamoError, DynamoServer, Table, client_of, item, table_definition
+from dynamo import DynamoError, DynamoServer, Table, client_of, expressions, item, table_definition
 from dynamo_cases import OK, check, client_of_shared
 from quoin import E, Server, StartFailed, ask, free_port, refuse_writes, same
 
@@ -84,6 +84,23 @@ def test_the_key_patterns_of_the_user_apply_to_tables(server, r, dynamo):
         user.create("own2", "p:N")
         same(user("ListTables"), {"TableNames": ["own", "own2", "read", "write"]})
     same([len(Table(dynamo, name).scan()) for name in ("own", "other", "write")], [1, 1, 0])
+
+
+def test_a_retry_survives_a_change_of_permissions_and_only_its_user_gets_the_answer(server, r, dynamo):
+    table = dynamo.create("items", "p:N")
+    count = dict(TableName="items", Key=item(p=1), ReturnValues="ALL_NEW",
+                 **expressions(UpdateExpression="ADD n :one", one=1))
+    once = ["ONCE", "token", *words("UpdateItem", **count)]
+    with client_of(server, key=new_user(r, "ann", "+@dynamo", "~table:items", ">pw")) as ann, \
+            server.client() as own, server.client() as other:
+        new_user(r, "bob", "+@dynamo", "~table:other", ">pw")
+        ask(own, "AUTH ann pw", "OK")
+        ask(other, "AUTH bob pw", "OK")
+        first = ann("UpdateItem", invocation="i", **count), own(*once)
+        ask(r, "ACL SETUSER ann ~table:more", "OK")
+        same((ann("UpdateItem", invocation="i", **count), own(*once)), first)
+        ask(other, once, E("NOPERM The command of the token 'token' was executed by another user"))
+    same(table.get(p=1)["n"], 2)
 
 
 def words(action, **members):

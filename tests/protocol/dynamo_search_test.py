@@ -164,7 +164,16 @@ def test_the_memory_of_large_pages_does_not_add_up(shards):
         assert peak.size - before < 48 << 20
 
 
-def test_a_hangup_cancels_a_waiting_page_but_no_other_read():
+def test_a_client_that_ends_its_input_gets_its_page(server, dynamo):
+    dynamo.create("quick", "p:N").put(p=1)
+    for _ in range(20):
+        with sent_at_once(server, 1, "Scan", TableName="quick") as (client,):
+            client.connection.sock.shutdown(socket.SHUT_WR)
+            same(client.result_of(client.receive())["Count"], 1)
+
+
+@pytest.mark.full
+def test_a_hangup_cancels_a_page_that_waits_long_but_no_other_read():
     with DynamoServer(shards=1, busy_reply_threshold=600000) as server, \
             server.dynamo() as scanner, server.dynamo() as getter, \
             socket.create_connection(("127.0.0.1", server.port)) as script:

@@ -1,6 +1,7 @@
 """The tables of DynamoDB: their definitions, settings, tags and times to live."""
 
 import time
+from unittest.mock import ANY
 import uuid
 
 import pytest
@@ -217,7 +218,8 @@ def test_update_table_changes_settings_and_indexes(dynamo):
                 **PROVISIONED), OK)])
     found = table.describe()
     same([one["ProvisionedThroughput"] for one in (found, *found["GlobalSecondaryIndexes"])],
-         [units(5, 7), units(6, 8)])
+         [{**units(5, 7), "NumberOfDecreasesToday": ANY, "LastIncreaseDateTime": ANY,
+           "LastDecreaseDateTime": ANY}, {**units(6, 8), "LastIncreaseDateTime": ANY}])
     same(found["WarmThroughput"],
          {"ReadUnitsPerSecond": 6, "WriteUnitsPerSecond": 8, "Status": "ACTIVE"})
     same(found["TableClassSummary"], {"TableClass": "STANDARD_INFREQUENT_ACCESS"})
@@ -227,7 +229,8 @@ def test_update_table_changes_settings_and_indexes(dynamo):
     index, = found["GlobalSecondaryIndexes"]
     same((found["TableStatus"], found["OnDemandThroughput"], index["IndexStatus"],
           index["ProvisionedThroughput"]),
-         ("UPDATING", {"MaxReadRequestUnits": 9}, "DELETING", units(0, 0)))
+         ("UPDATING", {"MaxReadRequestUnits": 9}, "DELETING",
+          {**units(0, 0), "LastIncreaseDateTime": ANY}))
     found = table.describe()
     same((found["AttributeDefinitions"], found.get("GlobalSecondaryIndexes")),
          (attribute_definitions("p:S"), None))
@@ -246,7 +249,7 @@ def test_tags_are_added_replaced_removed_and_limited(dynamo):
         ({"ResourceArn": ARN + "other"}, (NOT_FOUND, "other")),
         ({"ResourceArn": ARN + "tagged/index/any"}, "Invalid TableArn"),
         (tags(**{"a*": ""}), "may only have"), (tags(a="\0"), "may only have"),
-        (tags(c="Zo\u00eb 9+-=._:/@"), OK),
+        (tags(c="Zo\u00eb \u6771\u0663 9+-=._:/@"), OK), (tags(a="5\u20ac"), "may only have"),
         (tags(**{"aws:a": ""}), "cannot be prefixed"), (tags(**{"k" * 129: ""}), "equal to 128"),
         (tags(k="v" * 257), "equal to 256"), (tags(**{"k" * 128: "v" * 256}), OK),
         (tags(**{f"t{number}": "" for number in range(47)}), OK),

@@ -206,6 +206,14 @@ def test_a_retry_gets_the_first_answer_and_changes_nothing(dynamo):
     same(table.scan(), [])
 
 
+def test_a_retry_gets_an_answer_of_megabytes(dynamo):
+    table = dynamo.create("one", "p:N")
+    table.put(p=1, escaped="\1" * 400000)
+    first, again = (table("DeleteItem", Key=item(p=1), ReturnValues="ALL_OLD", invocation="large")
+                    for _ in range(2))
+    assert first == again == {"Attributes": item(p=1, escaped="\1" * 400000)}
+
+
 @pytest.mark.parametrize("shards", [1, pytest.param(4, marks=pytest.mark.full)])
 def test_a_retry_at_another_node_gets_the_first_answer_after_the_leader_has_died(shards):
     with DynamoCluster(3, shards=shards, cluster_enabled="yes") as nodes:

@@ -25,11 +25,13 @@ struct http_connection {
     enum state after_writing;
     uint64_t since_us; /* the start of the state, in microseconds since boot */
     struct http_parser *parser;
-    struct buf input;                   /* received, but not parsed; at most READ_SIZE bytes */
-    struct buf head, body;              /* the output, in this order */
-    size_t written;                     /* bytes of the output */
-    void (*notify_hangup)(void *state); /* may be NULL */
-    void *hangup_state;
+    struct buf input;                    /* received, but not parsed; at most READ_SIZE bytes */
+    struct buf head, body;               /* the output, in this order */
+    size_t written;                      /* bytes of the output */
+    void (*notify_hangup)(void *state);  /* may be NULL */
+    void (*notify_timeout)(void *state); /* may be NULL */
+    void *hangup_state, *timeout_state;
+    uint64_t timeout_at_us;
     void *owner_state;
     size_t memory;    /* its part of counters.memory */
     bool is_screened; /* The present request may send its body. */
@@ -242,7 +244,7 @@ void http_respond(struct http_connection *connection, struct http_response respo
                   struct buf *body)
 {
     ASSERT(connection->state == HANDLING);
-    connection->notify_hangup = NULL;
+    connection->notify_hangup = connection->notify_timeout = NULL;
     if (connection->conn.source.fd < 0) {
         buf_free(body);
         close_connection(connection);
@@ -499,6 +501,15 @@ void http_watch_hangup(struct http_connection *connection, void (*notify)(void *
     connection->hangup_state = state;
 }
 
+void http_watch_timeout(struct http_connection *connection, uint64_t timeout_us,
+                        void (*notify)(void *state), void *state)
+{
+    ASSERT(connection->state == HANDLING);
+    connection->notify_timeout = notify;
+    connection->timeout_state = state;
+    connection->timeout_at_us = connection->connections->now_us + timeout_us;
+}
+
 const struct conn *http_connection_socket(const struct http_connection *connection)
 {
     return &connection->conn;
@@ -607,8 +618,13 @@ void http_connections_close_overdue(struct http_connections *connections)
     struct list *at, *after;
     LIST_FOR_EACH(at, after, &connections->open) {
         struct http_connection *connection = connection_at(at);
-        if (is_overdue(connection))
+        void (*notify)(void *state) = connection->notify_timeout;
+        if (is_overdue(connection)) {
             close_overdue(connection);
+        } else if (notify != NULL && connection->timeout_at_us <= connections->now_us) {
+            connection->notify_timeout = NULL;
+            notify(connection->timeout_state);
+        }
     }
 }
 

@@ -66,6 +66,11 @@ void http_respond_text(struct http_connection *connection, struct http_response 
 void http_watch_hangup(struct http_connection *connection, void (*notify)(void *state),
                        void *state);
 
+/* `notify` is called once if there is no response within this time, at most a second late. It must
+ * not end another connection. */
+void http_watch_timeout(struct http_connection *connection, uint64_t timeout_us,
+                        void (*notify)(void *state), void *state);
+
 /* Returns the socket, for its addresses and its certificate. Its fd is -1 if it has broken. */
 const struct conn *http_connection_socket(const struct http_connection *connection);
 

@@ -13,6 +13,7 @@ struct description {
     struct buf *out;
     const struct dynamo_table *table;
     struct table_status status;
+    int64_t now_ms;
     struct buf sizes; /* the value of NOTE_SIZES */
 };
 
@@ -81,10 +82,15 @@ static void put_sizes(const struct description *d, const struct table_index *ind
 }
 
 /* Terraform waits for WarmThroughput, and needs ProvisionedThroughput in both billing modes. */
-static void put_throughput(struct buf *out, const struct table_index *index)
+static void put_throughput(const struct description *d, const struct table_index *index)
 {
+    struct buf *out = d->out;
     response_open(out, "ProvisionedThroughput", '{');
-    response_integer(out, "NumberOfDecreasesToday", 0);
+    if (index->changes.increased_ms != 0)
+        response_time(out, "LastIncreaseDateTime", index->changes.increased_ms);
+    if (index->changes.decreased_ms != 0)
+        response_time(out, "LastDecreaseDateTime", index->changes.decreased_ms);
+    response_integer(out, "NumberOfDecreasesToday", index_count_decreases_today(index, d->now_ms));
     response_integer(out, "ReadCapacityUnits", index->provisioned.read);
     response_integer(out, "WriteCapacityUnits", index->provisioned.write);
     response_close(out, '}');
@@ -146,7 +152,7 @@ static void put_indexes(const struct description *d, const char *name, enum inde
         put_projection(d->out, index);
         if (kind == INDEX_GLOBAL) {
             put_index_status(d, index);
-            put_throughput(d->out, index);
+            put_throughput(d, index);
         }
         put_sizes(d, index);
         put_arn(d, "IndexArn", "/index/", index->name);
@@ -203,7 +209,7 @@ static void put_table(const struct description *d)
     put_key_schema(d->out, table->indexes);
     response_string(d->out, "TableStatus", d->status.of_table);
     response_time(d->out, "CreationDateTime", table->created_ms);
-    put_throughput(d->out, table->indexes);
+    put_throughput(d, table->indexes);
     put_sizes(d, table->indexes);
     put_arn(d, "TableArn", "", (struct bytes){0});
     response_text(d->out, "TableId", bytes_of(uuid, sizeof(uuid)));
@@ -216,7 +222,8 @@ static void put_table(const struct description *d)
 bool description_report(struct dynamo_request *r, const char *name,
                         const struct dynamo_table *table, struct table_status status)
 {
-    struct description description = {.out = &r->out, .table = table, .status = status};
+    struct description description = {
+        .out = &r->out, .table = table, .status = status, .now_ms = r->c->now_ms};
     struct buf key = {0};
     table_append_note_of_table(&key, NOTE_SIZES, table_id(table));
     bool is_known = dynamo_get(r, buf_bytes(&key), &description.sizes);

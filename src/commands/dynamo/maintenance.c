@@ -1,4 +1,4 @@
-#include "commands/dynamo/chores.h"
+#include "commands/dynamo/maintenance.h"
 
 #include "base/codec/fields.h"
 #include "commands/dynamo/operations.h"
@@ -46,7 +46,7 @@ static struct bytes make_item_key(const struct step *step, size_t row, struct bu
 
 /* ---- new indexes and deleted tables ---- */
 
-static struct table_index *find_unsettled(const struct dynamo_table *table)
+static struct table_index *find_unfinished(const struct dynamo_table *table)
 {
     for (size_t i = 0; i < table->index_count; i++) {
         if (table->is_deleted || table->indexes[i].is_filling)
@@ -55,9 +55,9 @@ static struct table_index *find_unsettled(const struct dynamo_table *table)
     return NULL;
 }
 
-bool dynamo_needs_settling(const struct dynamo_table *table)
+bool dynamo_has_unfinished_change(const struct dynamo_table *table)
 {
-    return find_unsettled(table) != NULL;
+    return find_unfinished(table) != NULL;
 }
 
 static bool read_cursor(struct step *step, uint32_t index)
@@ -84,7 +84,7 @@ static void store_cursor(struct step *step, uint32_t index)
     buf_free(&value);
 }
 
-static void finish_settling(struct step *step, struct table_index *index)
+static void mark_finished(struct step *step, struct table_index *index)
 {
     struct buf changes = {0}, key = {0};
     uint32_t id = table_id(step->table);
@@ -103,9 +103,9 @@ static void finish_settling(struct step *step, struct table_index *index)
 /* Each item that is written after the new index was defined gets its row by this write. All others
  * are in the primary index, so the cursor passes them. The last step has no items, because it locks
  * all shards. */
-static void settle(struct step *step)
+static void finish_change(struct step *step)
 {
-    struct table_index *index = find_unsettled(step->table);
+    struct table_index *index = find_unfinished(step->table);
     struct page *page = &step->page;
     page->loads_items = true;
     if (!read_cursor(step, index->id) || !page_read(&step->r, page) ||
@@ -126,15 +126,15 @@ static void settle(struct step *step)
     }
     store_cursor(step, index->id);
     if (page->is_last)
-        finish_settling(step, index);
+        mark_finished(step, index);
 }
 
-static void run_settle(struct call *c, struct bytes key, struct bytes data, struct buf *answer)
+static void run_finish(struct call *c, struct bytes key, struct bytes data, struct buf *answer)
 {
-    run_step(c, key, data, answer, dynamo_needs_settling, settle);
+    run_step(c, key, data, answer, dynamo_has_unfinished_change, finish_change);
 }
 
-const struct service_operation dynamo_settle_order = {"settle", run_settle};
+const struct service_operation dynamo_finish_order = {"finish", run_finish};
 
 /* ---- expiry ---- */
 

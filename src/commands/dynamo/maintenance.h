@@ -10,8 +10,8 @@
 
 /* Gives the older items their rows in a new index, or deletes the items of a deleted table. The
  * position is in the log, so a new leader continues there. It never has a state. */
-extern const struct service_operation dynamo_settle_order;
-bool dynamo_needs_settling(const struct dynamo_table *table);
+extern const struct service_operation dynamo_finish_order;
+bool dynamo_has_unfinished_change(const struct dynamo_table *table);
 
 /* Deletes the items whose time to live has ended. */
 extern const struct service_operation dynamo_expire_order;

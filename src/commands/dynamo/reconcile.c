@@ -10,7 +10,7 @@
 
 #include "base/codec/fields.h"
 #include "base/util/mem.h"
-#include "commands/dynamo/chores.h"
+#include "commands/dynamo/maintenance.h"
 #include "commands/dynamo/operations.h"
 #include "commands/service/indexes.h"
 #include "data/table/terms.h"
@@ -215,7 +215,7 @@ static void delete_cursors(struct reconciliation *own)
     struct dynamo_table table;
     for (const void *at = NULL; definitions.next(&definitions, &at, &name, &data);) {
         if (name.size > 0 && name.data[0] == DEFINITION_TABLE && table_decode(&table, data) &&
-            dynamo_needs_settling(&table))
+            dynamo_has_unfinished_change(&table))
             put_u32(&ids, table_id(&table));
     }
     for (struct fields fields = fields_of(buf_bytes(&ids)); fields.rest.size > 0;) {

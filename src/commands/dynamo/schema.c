@@ -305,11 +305,26 @@ static void raise_warm_throughput(const struct dynamo_table *table, struct table
         index->warm.write = present->write;
 }
 
+/* A new index, or another billing mode, is neither an increase nor a decrease. */
+static void note_changes(struct table_index *index, struct throughput old, int64_t now_ms)
+{
+    const struct throughput *present = &index->provisioned;
+    if (old.read == 0 || present->read == 0)
+        return;
+    if (present->read > old.read || present->write > old.write)
+        index->changes.increased_ms = now_ms;
+    if (present->read < old.read || present->write < old.write) {
+        index->changes.decrease_count = index_count_decreases_today(index, now_ms) + 1;
+        index->changes.decreased_ms = now_ms;
+    }
+}
+
 bool schema_read_throughput(const struct schema *schema, struct table_index *index,
                             const struct json_value *members)
 {
     const struct dynamo_request *r = schema->r;
     const struct json_value *maximum = member(r, members, "OnDemandThroughput");
+    const struct throughput old = index->provisioned;
     if (schema->table->is_on_demand)
         index->provisioned = (struct throughput){0};
     else
@@ -320,6 +335,7 @@ bool schema_read_throughput(const struct schema *schema, struct table_index *ind
     read_pair(r, member(r, members, "WarmThroughput"), "ReadUnitsPerSecond", "WriteUnitsPerSecond",
               &index->warm);
     raise_warm_throughput(schema->table, index);
+    note_changes(index, old, r->c->now_ms);
     if (schema->table->is_on_demand != (index->provisioned.read == 0))
         return fail_throughput(schema, index);
     return maximum == NULL || schema->table->is_on_demand ||

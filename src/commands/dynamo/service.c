@@ -1,6 +1,6 @@
 /* The row of the tables in the table of services. */
 #include "commands/dynamo/actions.h"
-#include "commands/dynamo/chores.h"
+#include "commands/dynamo/maintenance.h"
 #include "commands/dynamo/operations.h"
 #include "commands/dynamo/reconcile.h"
 #include "commands/dynamo/records.h"
@@ -11,7 +11,7 @@ static const struct service_operation *const queries[] = {
     &dynamo_definitions_query, &dynamo_records_query, NULL};
 
 static const struct service_operation *const orders[] = {
-    &dynamo_store_order,  &dynamo_index_order, &dynamo_define_order,    &dynamo_settle_order,
+    &dynamo_store_order,  &dynamo_index_order, &dynamo_define_order,    &dynamo_finish_order,
     &dynamo_expire_order, &dynamo_count_order, &dynamo_reconcile_order, NULL};
 
 static struct bytes find_subject(const struct command *action, const struct bytes *argv, int argc)

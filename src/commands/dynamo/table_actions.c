@@ -311,7 +311,7 @@ bool dynamo_update_table(struct dynamo_request *r)
 
 /* ---- DeleteTable ---- */
 
-/* The primary index stays until the items are deleted (chores.h). */
+/* The primary index stays until the items are deleted (maintenance.h). */
 bool dynamo_delete_table(struct dynamo_request *r)
 {
     struct dynamo_table *table = find_table(r);

@@ -1,6 +1,7 @@
 #include "commands/dynamo/tags.h"
 
-#include <ctype.h>
+#define PCRE2_CODE_UNIT_WIDTH 8
+#include <pcre2.h>
 
 #include "commands/dynamo/actions.h"
 #include "commands/dynamo/operations.h"
@@ -19,22 +20,26 @@ static bool fail_count(struct dynamo_request *r)
                                   TAGS_MAX);
 }
 
-/* Amazon permits the letters and digits of all scripts. Without tables of Unicode, every character
- * beyond ASCII counts as one of them. */
+/* Amazon permits the letters and digits of all scripts. */
 static bool check_characters(struct dynamo_request *r, struct bytes text)
 {
-    static const char SIGNS[] = "+-=._:/@";
-    for (size_t i = 0; i < text.size; i++) {
-        uint8_t byte = text.data[i];
-        if (byte < 0x80 && !isalnum(byte) && !isspace(byte) &&
-            memchr(SIGNS, byte, sizeof(SIGNS) - 1) == NULL)
-            return dynamo_fail_validation(&r->failure,
-                                          DYNAMO_INVALID_VALUES
-                                          "A tag may only have letters, white space, numbers and "
-                                          "%s: %.*s",
-                                          SIGNS, DYNAMO_SHOW(text));
-    }
-    return true;
+    static const char OTHERS[] = "[^\\p{L}\\p{N}\\p{Z}\\s+\\-=._:/@]";
+    int error;
+    PCRE2_SIZE offset;
+    if (text.size == 0)
+        return true;
+    pcre2_code *others =
+        pcre2_compile((PCRE2_SPTR)OTHERS, sizeof(OTHERS) - 1, PCRE2_UTF, &error, &offset, NULL);
+    pcre2_match_data *match = pcre2_match_data_create(1, NULL);
+    ASSERT(others != NULL && match != NULL);
+    int result = pcre2_match(others, text.data, text.size, 0, 0, match, NULL);
+    pcre2_match_data_free(match);
+    pcre2_code_free(others);
+    return result == PCRE2_ERROR_NOMATCH ||
+           dynamo_fail_validation(&r->failure,
+                                  DYNAMO_INVALID_VALUES "A tag may only have letters, white space, "
+                                                        "numbers and +-=._:/@: %.*s",
+                                  DYNAMO_SHOW(text));
 }
 
 bool tags_add(struct dynamo_request *r, struct buf *tags)

@@ -10,6 +10,8 @@ enum {
     FLAG_DELETED = 1 << 4,
 };
 
+enum { INDEX_FLAG_FILLING = 1 << 0, INDEX_FLAG_HAS_CHANGES = 1 << 1 };
+
 /* ---- encoding ---- */
 
 static void put_throughput(struct buf *out, struct throughput throughput)
@@ -20,9 +22,11 @@ static void put_throughput(struct buf *out, struct throughput throughput)
 
 static void put_index(struct buf *out, const struct table_index *index)
 {
+    bool has_changes = index->changes.increased_ms != 0 || index->changes.decreased_ms != 0;
     put_u32(out, index->id);
     put_u8(out, (uint8_t)index->kind);
-    put_u8(out, index->is_filling);
+    put_u8(out, (uint8_t)((index->is_filling ? INDEX_FLAG_FILLING : 0) |
+                          (has_changes ? INDEX_FLAG_HAS_CHANGES : 0)));
     put_u8(out, (uint8_t)index->projection);
     put_sized(out, index->name);
     for (size_t role = 0; role < KEY_ROLES; role++) {
@@ -33,6 +37,11 @@ static void put_index(struct buf *out, const struct table_index *index)
     put_throughput(out, index->provisioned);
     put_throughput(out, index->on_demand);
     put_throughput(out, index->warm);
+    if (!has_changes)
+        return;
+    put_u64(out, (uint64_t)index->changes.increased_ms);
+    put_u64(out, (uint64_t)index->changes.decreased_ms);
+    put_u32(out, index->changes.decrease_count);
 }
 
 void table_encode(const struct dynamo_table *table, struct buf *out)
@@ -73,7 +82,8 @@ static bool read_index(struct fields *fields, struct table_index *index, bool is
     index->id = read_u32(fields);
     uint8_t kind = read_u8(fields);
     index->kind = (enum index_kind)kind;
-    index->is_filling = read_u8(fields) != 0;
+    uint8_t flags = read_u8(fields);
+    index->is_filling = (flags & INDEX_FLAG_FILLING) != 0;
     uint8_t projection = read_u8(fields);
     index->projection = (enum index_projection)projection;
     index->name = read_sized(fields);
@@ -84,6 +94,12 @@ static bool read_index(struct fields *fields, struct table_index *index, bool is
     index->provisioned = read_throughput(fields);
     index->on_demand = read_throughput(fields);
     index->warm = read_throughput(fields);
+    index->changes = (struct throughput_changes){0};
+    if ((flags & INDEX_FLAG_HAS_CHANGES) != 0) {
+        index->changes.increased_ms = (int64_t)read_u64(fields);
+        index->changes.decreased_ms = (int64_t)read_u64(fields);
+        index->changes.decrease_count = read_u32(fields);
+    }
     return index->id != 0 && kind <= INDEX_EXPIRY && (kind == INDEX_PRIMARY) == is_first &&
            projection <= PROJECTION_INCLUDE;
 }
@@ -159,6 +175,13 @@ void table_remove_index(struct dynamo_table *table, struct table_index *index)
     table->index_count--;
     memmove(index, index + 1,
             (size_t)(table->indexes + table->index_count - index) * sizeof(*index));
+}
+
+uint32_t index_count_decreases_today(const struct table_index *index, int64_t now_ms)
+{
+    enum { DAY_MS = 24 * 60 * 60 * 1000 };
+    return index->changes.decreased_ms / DAY_MS == now_ms / DAY_MS ? index->changes.decrease_count
+                                                                   : 0;
 }
 
 bool index_has_key(const struct table_index *index, struct bytes name)

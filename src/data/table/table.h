@@ -34,6 +34,12 @@ struct throughput {
     int64_t read, write;
 };
 
+/* The changes of the provisioned throughput. A time of 0 means that there was none. */
+struct throughput_changes {
+    int64_t increased_ms, decreased_ms;
+    uint32_t decrease_count; /* on the day of decreased_ms, in UTC */
+};
+
 struct table_index {
     uint32_t id; /* is never used twice; that of the primary index is the id of the table */
     enum index_kind kind;
@@ -43,6 +49,7 @@ struct table_index {
     enum index_projection projection;
     struct bytes included; /* put_sized of each name of NonKeyAttributes */
     struct throughput provisioned, on_demand, warm;
+    struct throughput_changes changes;
 };
 
 /* Borrows all bytes. */
@@ -88,6 +95,8 @@ struct table_index *table_find_index_of_kind(const struct dynamo_table *table,
 
 size_t table_count_indexes(const struct dynamo_table *table, enum index_kind kind);
 void table_remove_index(struct dynamo_table *table, struct table_index *index);
+
+uint32_t index_count_decreases_today(const struct table_index *index, int64_t now_ms);
 
 bool index_has_key(const struct table_index *index, struct bytes name);
 

@@ -5,8 +5,8 @@
  *
  * The caller checks whether the user may run the command of a repeated request. But the arguments
  * of a script do not show which commands and keys it has used. So the digest of a script also
- * depends on the permissions with which the script ran. The same holds for
- * TRAIT_LISTS_PERMITTED. */
+ * depends on the permissions with which the script ran. With TRAIT_LISTS_PERMITTED, it depends on
+ * the name of the user instead, so the retry of an SDK survives a change of its permissions. */
 #include "exec/request/once.h"
 
 #include "base/resp/resp_reader.h"
@@ -60,14 +60,17 @@ static bool has_revealing_command(const struct request *request)
     bool has_one = command_has_trait(request->command, TRAIT_LISTS_PERMITTED);
     for (int i = 0; request->queue != NULL && i < request->queue_count; i++)
         has_one |= command_has_trait(request->queue[i].command, TRAIT_LISTS_PERMITTED);
-    return has_one || request_runs_scripts(request);
+    return has_one;
 }
 
 /* Returns 0 if the reply to the request does not depend on permissions that the caller has not
  * checked. */
-static uint64_t digest_permissions(const struct exec *exec, const struct request *request)
+static uint64_t digest_user(const struct exec *exec, const struct request *request)
 {
-    return has_revealing_command(request) ? exec->sessions.permissions->digest(request->session)
+    const struct exec_permissions *permissions = exec->sessions.permissions;
+    if (request_runs_scripts(request))
+        return permissions->digest(request->session);
+    return has_revealing_command(request) ? hash_bytes(permissions->user_name(request->session), 0)
                                           : 0;
 }
 
@@ -80,7 +83,7 @@ static void digest_request(const struct exec *exec, const struct request *reques
         digest_command(halves, queued->command, queued->argv, queued->argc);
     }
     put_le64(digest, halves[0]);
-    put_le64(digest + 8, halves[1] ^ digest_permissions(exec, request));
+    put_le64(digest + 8, halves[1] ^ digest_user(exec, request));
 }
 
 /* ---- finding a token ---- */
@@ -92,8 +95,8 @@ static uint64_t order_of_token(const struct exec_shard *es, struct bytes token)
     return cache_key_order(es->cache, TOKEN_SLOT, token);
 }
 
-/* Writes the stored reply, or an error if the token belongs to another command, or to a script that
- * ran with other permissions. */
+/* Writes the stored reply, or an error if the token belongs to another command, or if the user may
+ * not see the reply. */
 static void reply_stored(const struct exec *exec, struct request *request, struct bytes value)
 {
     uint8_t digest[DIGEST_SIZE];
@@ -104,11 +107,11 @@ static void reply_stored(const struct exec *exec, struct request *request, struc
         reply_error(&request->reply, "ONCEUSED The token '%.*s' was used with another command",
                     (int)token.size, (const char *)token.data);
     } else if (memcmp(value.data, digest, DIGEST_SIZE) != 0 &&
-               digest_permissions(exec, request) != 0) {
-        reply_error(&request->reply,
-                    "NOPERM The %s of the token '%.*s' was executed with other permissions",
-                    request_runs_scripts(request) ? "script" : "command", (int)token.size,
-                    (const char *)token.data);
+               exec->sessions.permissions->digest(request->session) != 0) {
+        bool is_script = request_runs_scripts(request);
+        reply_error(&request->reply, "NOPERM The %s of the token '%.*s' was executed %s",
+                    is_script ? "script" : "command", (int)token.size, (const char *)token.data,
+                    is_script ? "with other permissions" : "by another user");
     } else if (value.data[DIGEST_SIZE] == ONCE_TOO_LARGE) {
         reply_error(&request->reply,
                     "ONCELARGE The command of the token '%.*s' was executed, but its reply was too "
@@ -180,10 +183,11 @@ enum once_state once_check_token(struct exec_shard *es, struct request *request,
 
 /* ---- running a command with a token ---- */
 
-static size_t reply_size_max(const struct exec *exec)
+static size_t reply_size_max(const struct exec *exec, const struct request *request)
 {
     uint64_t share = exec->limits.entry_size_max / ENTRY_SHARE;
-    return share < ONCE_REPLY_MAX ? (size_t)share : ONCE_REPLY_MAX;
+    size_t max = command_is_service(request->command) ? ONCE_SERVICE_REPLY_MAX : ONCE_REPLY_MAX;
+    return share < max ? (size_t)share : max;
 }
 
 void once_begin(struct once_reply *once, const struct request *request, struct call *c)
@@ -198,7 +202,7 @@ void once_begin(struct once_reply *once, const struct request *request, struct c
                            .bound = c->reply.bound == NULL ? NULL : &once->bound};
     (void)call_swap_reply(c, stored);
     /* The entry needs room for the reply. */
-    call_reserve_entry_size(c, reply_size_max(CONTAINER_OF(c->env, struct exec, env)) +
+    call_reserve_entry_size(c, reply_size_max(CONTAINER_OF(c->env, struct exec, env), request) +
                                    ONCE_TOKEN_MAX);
 }
 
@@ -236,7 +240,8 @@ static void store_reply(struct exec_shard *es, const struct request *request, st
         open_entry_begin(es);
     }
     ASSERT(cache->is_open && exec_leads(es));
-    bool is_kept = once->stored.size <= reply_size_max(es->exec) && !once->bound.is_exceeded;
+    bool is_kept =
+        once->stored.size <= reply_size_max(es->exec, request) && !once->bound.is_exceeded;
     struct buf value = {0};
     digest_request(es->exec, request, buf_extend(&value, DIGEST_SIZE));
     buf_append_u8(&value, is_kept ? ONCE_STORED : ONCE_TOO_LARGE);

@@ -25,6 +25,7 @@ struct exec_permissions {
                         struct bytes key, uint32_t key_flags);
     /* Returns a hash of the permissions, which is the same on all nodes; 0: there are no limits. */
     uint64_t (*digest)(const struct session *session);
+    struct bytes (*user_name)(const struct session *session);
 };
 
 /* One command inside a transaction or a script. Commands that a

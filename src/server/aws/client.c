@@ -11,7 +11,7 @@
 #include "server/server.h"
 #include "server/session/session.h"
 
-enum { SENDER_MAX = 128, CORRECTIONS_MAX = 3 };
+enum { SENDER_MAX = 128, CORRECTIONS_MAX = 3, SLOW_REQUEST_US = 2 * 1000 * 1000 };
 
 static const struct aws_service *service_of(const struct aws_client *client)
 {
@@ -146,13 +146,21 @@ static bool decode_request(struct aws_client *client)
     return true;
 }
 
+static void cancel_request(void *state)
+{
+    struct aws_client *client = state;
+    gateway_session_close(client->gateway_session);
+}
+
 /* Nobody can tell a closed connection from one whose client has only ended its input. */
 static void handle_hangup(void *state)
 {
     struct aws_client *client = state;
     client->has_hung_up = true;
-    if (client->call.is_cancelled_by_hangup)
-        gateway_session_close(client->gateway_session);
+    if (client->call.hangup == AWS_HANGUP_CANCELS)
+        cancel_request(client);
+    else if (client->call.hangup == AWS_HANGUP_CANCELS_IF_SLOW)
+        http_watch_timeout(client->connection, SLOW_REQUEST_US, cancel_request, client);
 }
 
 void aws_handle_request(void *context, struct http_connection *connection,

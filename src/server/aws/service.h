@@ -22,15 +22,22 @@ struct aws_additions {
     struct bytes correction;   /* of find_correction; empty: this is the first attempt */
 };
 
+/* What happens to a request whose client has closed its connection, or only ended its input. */
+enum aws_hangup {
+    AWS_HANGUP_IS_IGNORED,
+    AWS_HANGUP_CANCELS,
+    AWS_HANGUP_CANCELS_IF_SLOW, /* The request has some more seconds. */
+};
+
 /* A decoded request. The decoder gets it empty. All zero is valid. */
 struct aws_call {
     const void *action; /* for the encoder; NULL: it is not known */
     bool takes_token;   /* The arguments contain aws_additions.token, unless it is empty. */
     /* The bytes of an argument that may differ in a retry, and so is no part of the token. */
     const uint8_t *varying_argument;
-    bool is_cancelled_by_hangup; /* Otherwise the request is completed without its client. */
-    struct buf arguments;        /* an array of struct bytes */
-    struct buf text;             /* the arguments that are not a part of the request */
+    enum aws_hangup hangup;
+    struct buf arguments; /* an array of struct bytes */
+    struct buf text;      /* the arguments that are not a part of the request */
 };
 
 /* Borrows the bytes. */

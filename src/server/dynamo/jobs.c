@@ -1,9 +1,9 @@
-/* Each chore (commands/dynamo/chores.h) has a job, which works in rounds: it lists the tables that
- * need the chore, and executes steps for each until one answers no state. A job keeps nothing that
- * a new leader would miss. */
+/* Each kind of maintenance (commands/dynamo/maintenance.h) has a job, which works in rounds: it
+ * lists the tables that need it, and executes steps for each until one answers no state. A job
+ * keeps nothing that a new leader would miss. */
 #include "base/codec/fields.h"
 #include "base/util/mem.h"
-#include "commands/dynamo/chores.h"
+#include "commands/dynamo/maintenance.h"
 #include "commands/dynamo/reconcile.h"
 #include "data/table/terms.h"
 #include "exec/background/service_job.h"
@@ -14,29 +14,31 @@
 enum { MILLISECOND_US = 1000, SECOND_US = 1000 * 1000 };
 enum { IDLE_PAUSE_US = 100 * MILLISECOND_US, FAILURE_PAUSE_US = SECOND_US };
 
-struct chore {
+struct maintenance {
     const struct service_operation *order;
-    /* NULL: the chore has one step for all tables, which precedes all other chores. */
+    /* NULL: there is one step for all tables, which precedes all other maintenance. */
     bool (*is_needed)(const struct dynamo_table *table);
-    /* After a round with tables, the job pauses for the longer of these times. */
+    /* After a round with tables, the job pauses for the longest of these times. */
     uint64_t pause_us;
-    uint64_t pause_per_round; /* as a multiple of the duration of the round */
+    uint64_t pause_per_table_us; /* A step may ask all shards, also if it finds nothing to do. */
+    uint64_t pause_per_round;    /* as a multiple of the duration of the round */
 };
 
-static const struct chore CHORES[] = {
-    {&dynamo_reconcile_order, NULL, IDLE_PAUSE_US, 0},
-    {&dynamo_settle_order, dynamo_needs_settling, 0, 0},
-    {&dynamo_expire_order, dynamo_needs_expiry, SECOND_US, 0},
-    {&dynamo_count_order, dynamo_needs_counting, 5 * SECOND_US, 100},
+static const struct maintenance MAINTENANCE[] = {
+    {&dynamo_reconcile_order, NULL, IDLE_PAUSE_US, 0, 0},
+    {&dynamo_finish_order, dynamo_has_unfinished_change, 0, 0, 0},
+    {&dynamo_expire_order, dynamo_needs_expiry, SECOND_US, 20 * MILLISECOND_US, 0},
+    {&dynamo_count_order, dynamo_needs_counting, 5 * SECOND_US, 0, 100},
 };
 
 struct table_job {
     struct service_job job;
-    const struct chore *chore;
+    const struct maintenance *maintenance;
     struct buf tables; /* the ids that are left in this round, each as le32; the last one is next */
     struct buf state;
     uint64_t round_began_us;
-    uint64_t idle_version; /* of definitions in which no table needs the chore */
+    size_t round_table_count;
+    uint64_t idle_version; /* of definitions in which no table needs this job */
     bool has_failed;       /* in this round */
 };
 
@@ -48,7 +50,7 @@ static void list_tables(struct table_job *own, const struct definitions *definit
         return;
     for (const void *at = NULL; definitions->next(definitions, &at, &name, &data);) {
         if (name.size > 0 && name.data[0] == DEFINITION_TABLE && table_decode(&table, data) &&
-            own->chore->is_needed(&table))
+            own->maintenance->is_needed(&table))
             put_u32(&own->tables, table_id(&table));
     }
     if (own->tables.size == 0)
@@ -59,11 +61,12 @@ static void begin_round(struct table_job *own, const struct exec *exec)
 {
     const struct definitions definitions = service_applied_definitions(exec, &dynamo_service);
     bool may_differ = definitions_may_differ(&definitions);
-    if (own->chore->is_needed == NULL && may_differ)
+    if (own->maintenance->is_needed == NULL && may_differ)
         put_u32(&own->tables, 0);
-    else if (own->chore->is_needed != NULL && !may_differ)
+    else if (own->maintenance->is_needed != NULL && !may_differ)
         list_tables(own, &definitions);
     own->round_began_us = exec->now.boot_us;
+    own->round_table_count = own->tables.size / sizeof(uint32_t);
     own->has_failed = false;
 }
 
@@ -78,11 +81,13 @@ static void end_step(struct table_job *own, bool has_failed, struct bytes answer
         own->tables.size -= sizeof(uint32_t);
     if (own->tables.size > 0)
         return;
-    uint64_t pause_us = own->chore->pause_per_round * (now_us - own->round_began_us);
+    uint64_t pause_us = own->maintenance->pause_per_round * (now_us - own->round_began_us);
     if (pause_us > (uint64_t)PAUSE_MAX_S * SECOND_US)
         pause_us = (uint64_t)PAUSE_MAX_S * SECOND_US;
-    if (pause_us < own->chore->pause_us)
-        pause_us = own->chore->pause_us;
+    if (pause_us < own->maintenance->pause_per_table_us * own->round_table_count)
+        pause_us = own->maintenance->pause_per_table_us * own->round_table_count;
+    if (pause_us < own->maintenance->pause_us)
+        pause_us = own->maintenance->pause_us;
     own->job.due_us =
         now_us + (own->has_failed && pause_us < FAILURE_PAUSE_US ? FAILURE_PAUSE_US : pause_us);
 }
@@ -94,8 +99,8 @@ static struct request *order_step(struct table_job *own, struct exec *exec)
     table_append_note_of_table(&key, NOTE_CURSOR, id);
     put_u32(&data, id);
     buf_append(&data, buf_bytes(&own->state));
-    struct request *request =
-        service_job_order(&own->job, exec, own->chore->order, buf_bytes(&key), buf_bytes(&data));
+    struct request *request = service_job_order(&own->job, exec, own->maintenance->order,
+                                                buf_bytes(&key), buf_bytes(&data));
     buf_free(&key);
     buf_free(&data);
     return request;
@@ -134,9 +139,9 @@ static void free_job(struct service_job *job)
 void dynamo_add_jobs(struct exec *exec)
 {
     static const struct service_job_kind kind = {&dynamo_service, begin_step, free_job};
-    for (size_t i = 0; i < COUNT_OF(CHORES); i++) {
+    for (size_t i = 0; i < COUNT_OF(MAINTENANCE); i++) {
         struct table_job *own = mem_zero(sizeof(*own));
-        own->chore = &CHORES[i];
+        own->maintenance = &MAINTENANCE[i];
         service_job_add(exec, &own->job, &kind);
     }
 }

@@ -92,9 +92,10 @@ static bool decode(struct aws_call *call, const struct http_request *request,
     if (action == NULL)
         return false;
     call->takes_token = action->writes;
-    /* Only pages wait in a queue. Other actions also answer a client that has ended its input. */
-    call->is_cancelled_by_hangup =
-        action->function == dynamo_query || action->function == dynamo_scan;
+    /* Large pages wait in a queue, which must not fill with the requests of clients that are gone.
+     */
+    if (action->function == dynamo_query || action->function == dynamo_scan)
+        call->hangup = AWS_HANGUP_CANCELS_IF_SLOW;
     if (action->route > ROUTE_EMPTY && !find_route(call, body, additions, &document->tree, error))
         return false;
     if (action->function == dynamo_describe_endpoints) {

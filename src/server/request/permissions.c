@@ -99,10 +99,16 @@ static uint64_t get_digest(const struct session *session)
     return session->login.user->digest;
 }
 
+static struct bytes get_user_name(const struct session *session)
+{
+    return buf_bytes(&session->login.user->name);
+}
+
 const struct exec_permissions permissions_for_exec = {
     .check_script_command = check_script_command,
     .check_waiting_request = check_waiting_request,
     .refuse_queued = permissions_refuse_queued_command,
     .permits_key = users_may_use_key,
     .digest = get_digest,
+    .user_name = get_user_name,
 };

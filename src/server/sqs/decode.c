@@ -326,7 +326,8 @@ static bool add_arguments(const struct decoder *decoder, const struct http_reque
     const struct sqs_action *action = action_of(decoder);
     decoder->call->takes_token = (action->traits & (SQS_ONCE | SQS_RECEIVES)) != 0;
     decoder->call->varying_argument = additions->trace_header.data;
-    decoder->call->is_cancelled_by_hangup = (action->traits & SQS_RECEIVES) != 0;
+    if ((action->traits & SQS_RECEIVES) != 0)
+        decoder->call->hangup = AWS_HANGUP_CANCELS;
     if ((action->traits & SQS_ONCE) != 0 && additions->token.size > 0) {
         add_argument(decoder, additions->once);
         add_argument(decoder, additions->token);

@@ -510,6 +510,25 @@ static void a_handler_is_notified_once_of_a_hangup_and_still_responds(void **sta
     (void)close(half);
 }
 
+static void a_handler_is_notified_once_of_a_timeout_unless_it_has_responded(void **state)
+{
+    struct bench *bench = *state;
+    int fd = connect_and_send(bench, GET("/hold"));
+    serve_until(bench, &bench->held_count, 1);
+    http_watch_timeout(bench->held[0], 2 * SECOND_US, count_hangup, bench);
+    pass_seconds(bench, 1);
+    assert_int_equal(bench->hangups, 0);
+    pass_seconds(bench, 1);
+    pass_seconds(bench, 1);
+    assert_int_equal(bench->hangups, 1);
+    http_watch_timeout(bench->held[0], SECOND_US, count_hangup, bench);
+    release(bench);
+    pass_seconds(bench, 2);
+    assert_int_equal(bench->hangups, 1);
+    (void)receive(bench, fd, "released\n");
+    (void)close(fd);
+}
+
 /* Sends `size` bytes of a body that is one byte longer. */
 static int begin_large_request(struct bench *bench, int size)
 {
@@ -571,6 +590,7 @@ int main(void)
         TEST(clients_that_do_not_read_cannot_make_new_connections_close_each_other),
         TEST(requests_that_wait_for_handlers_are_never_closed),
         TEST(a_handler_is_notified_once_of_a_hangup_and_still_responds),
+        TEST(a_handler_is_notified_once_of_a_timeout_unless_it_has_responded),
         cmocka_unit_test_setup_teardown(at_the_limit_of_memory_only_large_bodies_are_refused,
                                         open_bench_with_little_memory, close_bench),
         cmocka_unit_test_setup_teardown(at_the_limit_of_memory_a_slow_body_is_refused_first,
