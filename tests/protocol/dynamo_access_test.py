@@ -86,7 +86,7 @@ def test_the_key_patterns_of_the_user_apply_to_tables(server, r, dynamo):
     same([len(Table(dynamo, name).scan()) for name in ("own", "other", "write")], [1, 1, 0])
 
 
-def test_a_retry_survives_a_change_of_permissions_and_only_its_user_gets_the_answer(server, r, dynamo):
+def test_only_its_user_gets_the_answer_of_a_retry_also_with_new_permissions(server, r, dynamo):
     table = dynamo.create("items", "p:N")
     count = dict(TableName="items", Key=item(p=1), ReturnValues="ALL_NEW",
                  **expressions(UpdateExpression="ADD n :one", one=1))
@@ -99,6 +99,7 @@ def test_a_retry_survives_a_change_of_permissions_and_only_its_user_gets_the_ans
         first = ann("UpdateItem", invocation="i", **count), own(*once)
         ask(r, "ACL SETUSER ann ~table:more", "OK")
         same((ann("UpdateItem", invocation="i", **count), own(*once)), first)
+        ask(own, ["ONCE", "read", *words("GetItem", Key=item(p=1))], E("NOPERM …"))
         ask(other, once, E("NOPERM The command of the token 'token' was executed by another user"))
     same(table.get(p=1)["n"], 2)
 
@@ -136,7 +137,11 @@ def test_a_full_disk_refuses_new_items_but_not_reads_and_deletions():
     with DynamoServer() as server, server.dynamo() as dynamo:
         table = dynamo.create("items", "p:N", by_g=("g:N",))
         table.fill({"p": number, "g": 1} for number in range(3))
+        table.put(p=7, large="x" * 5000)
         refuse_writes(server.nodes)
+        returning = dict(Key=item(p=7), ReturnValues="ALL_OLD", invocation="r")
+        same(table("DeleteItem", **returning), {"Attributes": item(p=7, large="x" * 5000)})
+        same(table.error("DeleteItem", **returning).status, 500)
         same(table.error("PutItem", Item=item(p=9)).status, 503)
         table("DeleteItem", Key=item(p=0), invocation="d")
         same(len(table.scan(IndexName="by_g")), 2)

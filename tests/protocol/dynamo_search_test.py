@@ -10,6 +10,7 @@ import pytest
 
 from dynamo import DynamoServer, client_of, expressions, item, plain, typed
 from dynamo_cases import OK, check, check_requests, client_of_shared
+from dynamo_streams import table_with_stream
 from options import OPTIONS
 from peak_memory import PeakMemory
 from quoin import free_port, same, wait_for
@@ -162,6 +163,24 @@ def test_the_memory_of_large_pages_does_not_add_up(shards):
             for client in clients:
                 same(client.result_of(client.receive()), expected)
         assert peak.size - before < 48 << 20
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("action", ["BatchGetItem", "TransactGetItems", "GetRecords"])
+def test_the_memory_of_other_large_reads_does_not_add_up(action):
+    with DynamoServer(shards=4) as server, server.dynamo() as dynamo:
+        table, stream = table_with_stream(dynamo, "large", "p:N")
+        table.fill({"p": number, "x": "x" * 300000} for number in range(12))
+        keys, only_key = [item(p=number) for number in range(12)], {"ProjectionExpression": "p"}
+        members = {"BatchGetItem": {"RequestItems": {"large": {"Keys": keys, **only_key}}},
+                   "TransactGetItems": {"TransactItems": [
+                       {"Get": {"TableName": "large", "Key": key, **only_key}} for key in keys]},
+                   "GetRecords": {"ShardIterator": stream.reader().iterator}}[action]
+        dynamo(action, **members)
+        before = server.rss_bytes("RssAnon")
+        with PeakMemory(server) as peak, sent_at_once(server, 50, action, **members) as clients:
+            same({client.receive().status for client in clients}, {200})
+        assert peak.size - before < 120 << 20
 
 
 def test_a_client_that_ends_its_input_gets_its_page(server, dynamo):

@@ -288,6 +288,11 @@ static inline bool command_is_service(const struct command *command)
     return command->service != NULL;
 }
 
+static inline bool command_is_service_write(const struct command *command)
+{
+    return command_is_service(command) && (command->flags & CMD_WRITE) != 0;
+}
+
 /* Returns whether this is PUBLISH or SPUBLISH. */
 static inline bool command_publishes(const struct command *command)
 {

@@ -297,13 +297,22 @@ bool accesses_have_duplicates(const struct access *accesses, size_t count)
 
 /* ---- loading and evaluating ---- */
 
+static uint32_t find_small_size_max(const struct access *accesses, size_t count)
+{
+    enum { SMALL_SIZE_MIN = 4096 };
+    if (count == 1 || accesses[0].kind != ACCESS_GET)
+        return ANY_ITEM_SIZE;
+    return LARGE_READ_SIZE / count > SMALL_SIZE_MIN ? (uint32_t)(LARGE_READ_SIZE / count)
+                                                    : SMALL_SIZE_MIN;
+}
+
 bool accesses_load(struct dynamo_request *r, struct access *accesses, size_t count)
 {
     struct bytes *keys = mem_alloc(count * sizeof(*keys));
     struct buf *items = mem_zero(count * sizeof(*items));
     for (size_t i = 0; i < count; i++)
         keys[i] = buf_bytes(&accesses[i].key);
-    bool is_loaded = dynamo_get_items(r, keys, count, items);
+    bool is_loaded = dynamo_get_items(r, keys, count, find_small_size_max(accesses, count), items);
     for (size_t i = 0; i < count; i++) {
         buf_free(&accesses[i].old_item);
         accesses[i].old_item = items[i];

@@ -1,6 +1,6 @@
 /* The data of the operations:
  *
- *   get    := nothing                                  the answer is the value
+ *   get    := [size_max:le32]                          the answer is the value, or TOO_LARGE
  *   store  := cause:u8 expire_ms:le64 value
  *   index  := index:le32
  *   range  := index:le32 rows_max:le32 is_reverse:u8 from:text to:text
@@ -20,13 +20,16 @@ static bool has_ended(const struct call *c)
 
 /* ---- reading keys ---- */
 
+#define TOO_LARGE BYTES_LITERAL("\xff") /* No item has a single byte. */
+
 static void get_value(struct call *c, struct bytes key, struct bytes data, struct buf *answer)
 {
-    (void)data;
     char scratch[STRING_INT_TEXT_MAX];
+    size_t size_max = data.size == sizeof(uint32_t) ? get_le32(data.data) : SIZE_MAX;
     const struct object *object = service_find_key(c, key);
     if (object != NULL && object->type == TYPE_STRING)
-        buf_append(answer, string_value(object, scratch));
+        buf_append(answer,
+                   string_size(object) <= size_max ? string_value(object, scratch) : TOO_LARGE);
 }
 
 const struct service_operation dynamo_get_query = {"get", get_value};
@@ -37,15 +40,38 @@ bool dynamo_get(struct dynamo_request *r, struct bytes key, struct buf *value)
            !has_ended(r->c);
 }
 
-bool dynamo_get_items(struct dynamo_request *r, const struct bytes *keys, size_t count,
-                      struct buf *items)
+/* The first round leaves out the items above size_max. If there are any, they are read in the turn
+ * of a large read, so that the copies of many requests do not add up. */
+static bool get_values(struct dynamo_request *r, const struct bytes *keys, size_t count,
+                       uint32_t size_max, struct buf *values)
 {
-    bool is_known = true;
+    uint8_t limit[sizeof(size_max)];
+    put_le32(limit, size_max);
+    const struct bytes data =
+        bytes_of(limit, size_max == ANY_ITEM_SIZE || r->is_large_read ? 0 : sizeof(limit));
+    bool is_known = true, is_large = false;
+    for (size_t i = 0; i < count && !has_ended(r->c); i++) {
+        is_known &= service_query(r->c, &dynamo_get_query, keys[i], data, &values[i]);
+        is_large |= data.size > 0 && bytes_equal(buf_bytes(&values[i]), TOO_LARGE);
+    }
+    if (!is_known || has_ended(r->c) || (is_large && !service_begin_large_read(r->c)))
+        return false;
+    r->is_large_read |= is_large;
+    for (size_t i = 0; i < count && is_large && !has_ended(r->c); i++) {
+        if (!bytes_equal(buf_bytes(&values[i]), TOO_LARGE))
+            continue;
+        buf_clear(&values[i]);
+        is_known &= dynamo_get(r, keys[i], &values[i]);
+    }
+    return is_known && !has_ended(r->c);
+}
+
+bool dynamo_get_items(struct dynamo_request *r, const struct bytes *keys, size_t count,
+                      uint32_t small_size_max, struct buf *items)
+{
     if (count > 1 && r->c->step == NULL)
         service_load_keys(r->c, keys, count);
-    for (size_t i = 0; i < count && !has_ended(r->c); i++)
-        is_known &= dynamo_get(r, keys[i], &items[i]);
-    if (!is_known || has_ended(r->c))
+    if (!get_values(r, keys, count, small_size_max, items))
         return false;
     for (size_t i = 0; i < count; i++) {
         if (!item_is_valid(buf_bytes(&items[i])))

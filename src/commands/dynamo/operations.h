@@ -14,9 +14,12 @@ extern const struct service_operation dynamo_store_order, dynamo_index_order, dy
 /* Appends the value of a key, or nothing if it is missing. No value is empty. */
 MUST_USE bool dynamo_get(struct dynamo_request *r, struct bytes key, struct buf *value);
 
-/* The same for the keys of items, whose values are checked. They are read in parallel. */
+enum { LARGE_READ_SIZE = 256 << 10, ANY_ITEM_SIZE = 0 };
+
+/* The same for the keys of items, whose values are checked. They are read in parallel. An item with
+ * more than small_size_max bytes makes the request a large read (service_begin_large_read). */
 MUST_USE bool dynamo_get_items(struct dynamo_request *r, const struct bytes *keys, size_t count,
-                               struct buf *items);
+                               uint32_t small_size_max, struct buf *items);
 
 /* Why a key changes. */
 enum change_cause { CAUSE_CLIENT, CAUSE_EXPIRY, CAUSE_TABLE_DELETION };

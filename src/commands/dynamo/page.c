@@ -13,8 +13,8 @@
 
 enum { FIRST_ROUND_ROWS = 256, ROUND_GROWTH = 4 };
 
-/* A page that reaches one of these limits continues as a large read. */
-enum { LARGE_ROWS = FIRST_ROUND_ROWS, LARGE_LOADED_SIZE = 256 << 10 };
+/* A page with so many rows, or with LARGE_READ_SIZE of items, continues as a large read. */
+enum { LARGE_ROWS = FIRST_ROUND_ROWS };
 
 /* With counts_items, the rows together and each item are rounded up to FETCH_UNIT. A row has only
  * an upper bound for the size of its item, so more items are loaded than the page may keep. */
@@ -162,7 +162,7 @@ static void advance(struct page *page, const struct round *round)
 
 static bool is_large(const struct page *page)
 {
-    return page->count >= LARGE_ROWS || page->loaded_size >= LARGE_LOADED_SIZE;
+    return page->count >= LARGE_ROWS || page->loaded_size >= LARGE_READ_SIZE;
 }
 
 bool page_read(struct dynamo_request *r, struct page *page)
@@ -234,7 +234,7 @@ bool page_load_items(struct dynamo_request *r, struct page *page)
     for (size_t i = 0; i < page->count; i++)
         keys[i] = read_bytes(&fields, TABLE_ID_SIZE + page->rows[i].primary_term.size);
     page->items = mem_zero(page->count * sizeof(*page->items));
-    bool is_loaded = dynamo_get_items(r, keys, page->count, page->items);
+    bool is_loaded = dynamo_get_items(r, keys, page->count, ANY_ITEM_SIZE, page->items);
     if (is_loaded && page->index->kind != INDEX_PRIMARY)
         drop_moved_items(page);
     if (is_loaded && page->counts_items)

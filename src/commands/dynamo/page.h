@@ -21,7 +21,7 @@ struct page {
     struct buf from, to;
     bool is_reverse; /* REQUIRES: the range lies within one partition. */
     uint32_t rows_max;
-    bool loads_items; /* The caller will call page_load_items. */
+    bool loads_items; /* The caller will load the keys of the rows, as page_load_items does. */
     /* The whole items count for PAGE_SIZE_MAX, as when a local index of Amazon fetches them from
      * its table. So page_load_items may shorten the page. REQUIRES: loads_items. */
     bool counts_items;

@@ -325,7 +325,7 @@ static bool survey(struct dynamo_request *r, const struct table_stream *stream,
 
 bool records_read(struct dynamo_request *r, struct record_page *page)
 {
-    struct page rows = {.rows_max = page->count_max};
+    struct page rows = {.rows_max = page->count_max, .loads_items = true};
     struct record_position last = {.time_us = page->idle_us};
     uint64_t closed_us = page->stream->closed_us;
     if (!survey(r, page->stream, page->from, &rows, &last))

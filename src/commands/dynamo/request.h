@@ -32,6 +32,7 @@ struct dynamo_request {
     struct buf out;
     bool has_details;              /* It has done so. */
     bool has_read_items;           /* A failure depends on items, so a retry must get it again. */
+    bool is_large_read;            /* dynamo_get_items has begun one. */
     struct dynamo_failure failure; /* code NULL: none */
 };
 

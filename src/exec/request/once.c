@@ -186,7 +186,8 @@ enum once_state once_check_token(struct exec_shard *es, struct request *request,
 static size_t reply_size_max(const struct exec *exec, const struct request *request)
 {
     uint64_t share = exec->limits.entry_size_max / ENTRY_SHARE;
-    size_t max = command_is_service(request->command) ? ONCE_SERVICE_REPLY_MAX : ONCE_REPLY_MAX;
+    size_t max =
+        command_is_service_write(request->command) ? ONCE_SERVICE_REPLY_MAX : ONCE_REPLY_MAX;
     return share < max ? (size_t)share : max;
 }
 
@@ -242,6 +243,8 @@ static void store_reply(struct exec_shard *es, const struct request *request, st
     ASSERT(cache->is_open && exec_leads(es));
     bool is_kept =
         once->stored.size <= reply_size_max(es->exec, request) && !once->bound.is_exceeded;
+    if (es->exec->env.write_refusal != NULL && once->stored.size > ONCE_FULL_DISK_REPLY_MAX)
+        is_kept = false;
     struct buf value = {0};
     digest_request(es->exec, request, buf_extend(&value, DIGEST_SIZE));
     buf_append_u8(&value, is_kept ? ONCE_STORED : ONCE_TOO_LARGE);

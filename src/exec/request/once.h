@@ -17,9 +17,11 @@ enum {
     /* A larger reply is not stored, and a repeated request gets an error that says so. With a small
      * entry-max, the limit is an eighth of it. */
     ONCE_REPLY_MAX = 1 << 20,
-    /* The same for the action of a service, whose port cannot return this error to an SDK. Each
+    /* The same for a write of a service, whose port cannot return this error to an SDK. Each
      * service keeps the replies of its writes below this size. */
     ONCE_SERVICE_REPLY_MAX = 32 << 20,
+    /* The same while writes are refused. A delete that returns its value must still make room. */
+    ONCE_FULL_DISK_REPLY_MAX = 4096,
 };
 
 enum once_state {

@@ -92,8 +92,7 @@ static bool decode(struct aws_call *call, const struct http_request *request,
     if (action == NULL)
         return false;
     call->takes_token = action->writes;
-    /* Large pages wait in a queue, which must not fill with the requests of clients that are gone.
-     */
+    /* Large pages wait in a queue, which the requests of former clients must not fill. */
     if (action->function == dynamo_query || action->function == dynamo_scan)
         call->hangup = AWS_HANGUP_CANCELS_IF_SLOW;
     if (action->route > ROUTE_EMPTY && !find_route(call, body, additions, &document->tree, error))

@@ -33,8 +33,10 @@ bool once_is_for_service(const struct command_table *table, const struct bytes *
     const struct command *outer = argc > ONCE_ARGUMENTS ? command_table_find(table, argv[0]) : NULL;
     if (outer == NULL || (outer->runs & RUN_WRAPS) == 0)
         return false;
-    const struct command *inner = command_table_find(table, argv[ONCE_ARGUMENTS]);
-    return inner != NULL && command_is_service(inner);
+    const struct command *container;
+    const struct command *inner =
+        command_table_resolve(table, argv + ONCE_ARGUMENTS, argc - ONCE_ARGUMENTS, &container);
+    return inner != NULL && command_is_service_write(inner);
 }
 
 static bool may_run_in_transaction(const struct command *command)

@@ -18,8 +18,8 @@ void once_unwrap_request(struct session *session);
  * shard, because the reply is stored there. */
 bool once_accepts_command(const struct command *command);
 
-/* Returns whether the arguments are ONCE, a token, and the command of a service. This needs no
- * permission for ONCE, because the port of the service adds the token without the client's
+/* Returns whether the arguments are ONCE, a token, and an action of a service that writes. This
+ * needs no permission for ONCE, because the port of the service adds the token without the client's
  * knowledge. */
 bool once_is_for_service(const struct command_table *table, const struct bytes *argv, int argc);
 

@@ -85,7 +85,7 @@ static bool is_denied_by_acl(struct refusal *refusal, const struct session *sess
     if (request->token == NULL && (own.command->runs & RUN_WRAPS) != 0 &&
         once_is_for_service(session->sessions->table, own.argv, own.argc))
         return false;
-    if (request->token == NULL || command_is_service(own.command))
+    if (request->token == NULL || command_is_service_write(own.command))
         return is_denied(refusal, session, own);
     const struct bytes *argv = request->argv - ONCE_ARGUMENTS;
     struct acl_request once = {command_table_find(session->sessions->table, argv[0]), NULL, argv,
