@@ -30,8 +30,8 @@ LUA     := $(LUA_ARCHIVE) -Wl,--wrap=luaS_newlstr,--wrap=lua_rawgeti,--wrap=lua_
 LLHTTP_SRC   := $(if $(call ask,--modversion libllhttp),,$(wildcard /usr/share/llhttp/*.c))
 LLHTTP_FLAGS := $(if $(LLHTTP_SRC),-DLLHTTP_STRICT_MODE=1 -I/usr/share/include/llhttp)
 
-MODULES  := leveldb libxxhash libzstd libpcre2-8 zlib openssl $(if $(LLHTTP_SRC),,libllhttp)
-ADMIN_MODULES := libcurl expat
+MODULES  := leveldb libxxhash libzstd libpcre2-8 zlib expat openssl $(if $(LLHTTP_SRC),,libllhttp)
+ADMIN_MODULES := libcurl
 MALLOC   ?= $(call libs,jemalloc)
 LIBS     := $(foreach module,$(MODULES),$(call libs,$(module))) $(LUA) $(MALLOC) -lstdc++ -lm -pthread
 INCLUDES := $(patsubst -I%,-isystem %,$(foreach module,$(MODULES) $(ADMIN_MODULES) $(LUA_MODULE),$(call ask,--cflags $(module))) $(LLHTTP_FLAGS))

@@ -349,9 +349,8 @@ static bool check_mode(const struct node_options *options, bool has_files, struc
     const char *dir = options->config->dir;
     bool is_volatile = options->config->memory_only;
     if (is_volatile && options->config->aws_port != 0) {
-        buf_append_string(
-            error,
-            "memory-only: queues and tables promise durability; remove the directive aws-port");
+        buf_append_string(error, "memory-only: queues, tables and buckets promise durability; "
+                                 "remove the directive aws-port");
         return false;
     }
     if (is_volatile && has_file_with_prefix(options->disk, dir, "shard-0000")) {

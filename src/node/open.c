@@ -30,6 +30,7 @@
 #include "server/access/audit.h"
 #include "server/resp/tls_settings.h"
 #include "server/dynamo/dynamo.h"
+#include "server/s3/s3.h"
 #include "server/sqs/jobs.h"
 
 enum {
@@ -811,8 +812,9 @@ static bool open_admin(struct node *node, uint64_t start_us, struct buf *error)
         .peers = node->peers,
         .origin = node->origin,
     };
-    if (!ports_connect(node->ports, &cluster, node->server, peers_rpc(node->peers),
-                       node->options.seed ^ node->options.hash_secret, error))
+    if (!ports_connect(node->ports, &cluster, node->server, node->workers.ports,
+                       peers_rpc(node->peers), node->options.seed ^ node->options.hash_secret,
+                       error))
         return false;
     cluster.named_master = sentinel_named_master(ports_sentinel(node->ports));
     admin_open(node->admin, &cluster, node->server, node->options.seed);
@@ -899,6 +901,7 @@ static bool open_components(struct node *node, struct buf *error)
     sqs_add_move_driver(node->exec);
     sqs_add_queue_sampler(node->exec, node->metrics);
     dynamo_add_jobs(node->exec);
+    s3_add_job(node->exec);
     return true;
 }
 

@@ -5,16 +5,16 @@
 #include "server/aws/aws.h"
 #include "server/gateway/port.h"
 #include "server/dynamo/dynamo.h"
+#include "server/s3/s3.h"
 #include "server/sqs/sqs.h"
 
 /* The services of aws-port. A new one needs only a row here. */
 static const struct aws_service *const AWS_SERVICES[] = {&sqs_aws_service, &dynamo_aws_service,
-                                                         NULL};
+                                                         &s3_aws_service, NULL};
 
-static struct http_port *open_aws(const struct config *config, struct log *log,
-                                  struct server *server, struct buf *error)
+static struct http_port *open_aws(const struct gateway_context *context, struct buf *error)
 {
-    return aws_open(AWS_SERVICES, config, log, server, error);
+    return aws_open(AWS_SERVICES, context, error);
 }
 
 static const struct gateway_kind aws_gateway = {&aws_port_kind, open_aws, aws_close};
@@ -68,13 +68,14 @@ void ports_set_start_phase(struct ports *ports, const char *phase)
 }
 
 bool ports_connect(struct ports *ports, const struct cluster_state *cluster, struct server *server,
-                   struct rpc *rpc, uint64_t seed, struct buf *error)
+                   struct worker *worker, struct rpc *rpc, uint64_t seed, struct buf *error)
 {
+    const struct gateway_context context = {ports->config, cluster->log, server, worker};
     ports->sentinel = sentinel_new(cluster, server, rpc, seed);
     for (size_t i = 0; i < GATEWAY_COUNT && ports->has_sockets; i++) {
         if (http_port_number(GATEWAYS[i]->port, ports->config) == 0)
             continue;
-        ports->gateways[i] = GATEWAYS[i]->open(ports->config, cluster->log, server, error);
+        ports->gateways[i] = GATEWAYS[i]->open(&context, error);
         if (ports->gateways[i] == NULL)
             return false;
     }

@@ -14,6 +14,7 @@
 struct ports;
 struct rpc;
 struct sentinel;
+struct worker;
 
 /* Returns how many descriptors the ports need at most, besides those that maxclients limits. */
 uint64_t ports_count_descriptors(const struct config *config);
@@ -26,11 +27,11 @@ MUST_USE struct ports *ports_open(const struct config *config, struct log *log, 
 /* See web_set_start_phase. */
 void ports_set_start_phase(struct ports *ports, const char *phase);
 
-/* Creates the components that need the server, with the arguments of sentinel_new. Fails like
- * ports_open. */
+/* Creates the components that need the server, with the arguments of sentinel_new, and the worker
+ * of struct gateway_context. Fails like ports_open. */
 MUST_USE bool ports_connect(struct ports *ports, const struct cluster_state *cluster,
-                            struct server *server, struct rpc *rpc, uint64_t seed,
-                            struct buf *error);
+                            struct server *server, struct worker *worker, struct rpc *rpc,
+                            uint64_t seed, struct buf *error);
 
 /* Returns NULL without sentinel-port. */
 const struct sentinel *ports_sentinel(const struct ports *ports);

@@ -4,6 +4,7 @@
 
 #include "exec/leadership.h"
 #include "exec/state/block.h"
+#include "exec/state/bulk.h"
 #include "exec/state/open_entry.h"
 #include "exec/task/poison.h"
 #include "exec/turn.h"
@@ -124,6 +125,7 @@ void node_handle_done_jobs(struct node *node)
     (void)worker_complete_jobs(node->workers.migrate);
     (void)worker_complete_jobs(node->workers.export);
     (void)worker_complete_jobs(node->workers.keys);
+    (void)worker_complete_jobs(node->workers.ports);
 }
 
 /* ---- the shards' phases ---- */
@@ -224,7 +226,7 @@ static void flush_shards(struct node *node)
             (is_long && (id == pinning || wal_pinned_bytes(node->wal, id) > wal_max)) ||
             admin_needs_flush(node->admin, id) || cuts_need_flush(node->cuts, id) ||
             snapshots_need_flush(node->snapshots, id) || exec_disk_needs_flush(node->exec, id) ||
-            shard_log_is_full(node_shard(node, id)) ||
+            bulk_needs_flush(node->exec, id) || shard_log_is_full(node_shard(node, id)) ||
             shard_split_needs_flush(node_shard(node, id));
         policy.lacks_room = health_lacks_flush_space(node->health, id);
         shard_flush(node_shard(node, id), &policy, node->now.boot_us / 1000, node->workers.store);

@@ -16,7 +16,7 @@ static struct all_workers list_workers(const struct workers *workers)
 {
     return (struct all_workers){{workers->wal, workers->store, workers->readers, workers->freer,
                                  workers->migrate, workers->export, workers->archive,
-                                 workers->history, workers->syncer, workers->keys}};
+                                 workers->history, workers->syncer, workers->keys, workers->ports}};
 }
 
 /* Creates a worker whose jobs clients wait for. */
@@ -46,6 +46,7 @@ void workers_open(struct workers *workers, int reader_threads, int wake_fd)
     workers->migrate = new_worker("quoin-migrate", MIGRATE_THREADS, wake_fd);
     workers->export = new_background_worker("quoin-export", wake_fd);
     workers->keys = new_background_worker("quoin-keys", wake_fd);
+    workers->ports = new_worker("quoin-ports", 1, wake_fd);
 }
 
 void workers_close(struct workers *workers)

@@ -15,6 +15,7 @@ struct workers {
     struct worker *migrate; /* connections to other servers */
     struct worker *export;  /* reads cuts, for saves, backups and replicas */
     struct worker *keys;    /* runs the key command, and copies files for a new key */
+    struct worker *ports;   /* computes the digests of large bodies */
 };
 
 /* A completed job makes the eventfd wake_fd readable. With wake_fd -1 there are no threads, and

@@ -43,8 +43,8 @@ def test_make_run_ends_with_addresses_that_serve(tree):
                  cwd=tree) as process:
         lines = log.read_text().splitlines()
         assert len(lines) < 20
-        assert [re.search(r"127\.0\.0\.1:(\d+)", line)[1] for line in lines[-3:]] == [
-            str(port), str(http), str(aws)]
+        assert [re.search(r"127\.0\.0\.1:(\d+)", line)[1] for line in lines[-4:]] == [
+            str(port), str(http), str(aws), str(aws)]
         assert redis.Redis("127.0.0.1", port).set("greeting", "hello") and is_listening(aws)
         with urllib.request.urlopen(f"http://127.0.0.1:{http}/") as page:
             assert b"<title>" in page.read()

@@ -25,7 +25,7 @@ from web import WebCluster, WebServer, post, wait_until_ready
 pytestmark = pytest.mark.modes(shards="soak")
 
 VIEWS = ["overview", "nodes", "charts", "events", "hot", "commands", "clients", "keys", "console",
-         "queues", "tables"]
+         "queues", "tables", "buckets"]
 HOSTILE = "<img/src=x/onerror=window.harmed=1><b>&amp;\"'"
 SHARDS = 4
 VIEWER_RULES = ["+observe", "+info", "+slowlog|get", "+client|list"]  # as in conf/guide/web.md
@@ -229,6 +229,26 @@ def test_a_follower_lists_tables_and_shows_their_items_as_text():
         tab.click(f"{panel('Items')} button", "Previous")
         tab.wait_for_text(panel("Items"), "Items 1 to 20")
         same(tab.run("all('main img, main b').length"), 0)
+
+
+def test_a_follower_lists_buckets_and_shows_their_objects_in_folders():
+    builds_cluster()
+    nodes = cluster()
+    follower = next(number for number in nodes.running() if number != nodes.leader(0))
+    keys = [HOSTILE.replace("/", " "), *(f"logs/{number:02}" for number in range(51))]
+    empty_record = bytes(63)
+    with nodes[follower].client() as r, open_tab(nodes.url(follower), "buckets") as tab:
+        execute(r, ("S3", "CREATEBUCKET", "files", "", ""),
+                *[("S3", "PUTOBJECT", f"files/{key}", empty_record, "", "", bytes(16), 0, "abc")
+                  for key in keys])
+        wait_for(lambda: tab.texts(f"{panel('Buckets')} td")[:1] == ["files"], SECONDS)
+        tab.click(f"{panel('Buckets')} a", "files")
+        tab.wait_for_text(panel("Objects"), keys[0], "3 B")
+        same(tab.run("all('main img, main b').length"), 0)
+        tab.click(f"{panel('Objects')} td a", "logs/")
+        tab.wait_for_text(panel("Objects"), "files/logs/", "49")
+        tab.click(f"{panel('Objects')} button", "Next")
+        wait_for(lambda: tab.texts(f"{panel('Objects')} td:first-child") == ["50"], SECONDS)
 
 
 def test_a_follower_shows_all_nodes_shards_and_elections():

@@ -193,11 +193,11 @@ def test_a_directory_of_another_format_is_refused():
         path = files(server, "quoin.id")[0]
         with open(path) as file:
             text = file.read()
-        assert text.startswith("quoin-id 18\n"), text
-        for number, age in ((5, "older"), (19, "newer")):
+        assert text.startswith("quoin-id 19\n"), text
+        for number, age in ((5, "older"), (20, "newer")):
             with open(path, "w") as file:
-                file.write(text.replace("quoin-id 18\n", f"quoin-id {number}\n", 1))
-            is_refused(server, f"quoin.id: format {number} is {age} than format 18")
+                file.write(text.replace("quoin-id 19\n", f"quoin-id {number}\n", 1))
+            is_refused(server, f"quoin.id: format {number} is {age} than format 19")
 
 
 def test_a_damaged_identity_is_refused():

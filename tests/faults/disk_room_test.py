@@ -101,6 +101,13 @@ def fill_table(client):
         for n in range(COUNT // 8)])
 
 
+def fill_bucket(client):
+    """The record of the command is empty (src/data/bucket/FORMAT.md)."""
+    run(client, [("S3", "CREATEBUCKET", "big", "", ""),
+                 *(("S3", "PUTOBJECT", f"big/{n}", bytes(63), "", "", noise(n, 16), 0,
+                    noise(n, 100000)) for n in range(COUNT // 200))])
+
+
 STRINGS = adding("MSET", words=lambda n: (n, noise(n)))
 TEXTS = adding("MSET", words=lambda n: (n, noise(n, 60) * 8), count=4 * COUNT)
 BLOBS = adding("MSET", words=lambda n: (n, noise(n, 2000)), count=COUNT // 4)
@@ -153,6 +160,8 @@ CASES = {  # name: (fill, delete at least nine tenths, directives)
     "DeleteMessage": (fill_queue, lambda client: drain(client, "q")),
     "PurgeQueue": (fill_queue, once("SQS", "PurgeQueue", "q")),
     "DeleteTable": (fill_table, once("DYNAMO", "DeleteTable", '{"TableName": "big"}')),
+    "DeleteObject": (fill_bucket,
+                     each(lambda n: ("S3", "DELETEOBJECT", f"big/{n}", ""), range(COUNT // 200))),
 }
 
 

@@ -21,6 +21,7 @@ from preload import in_front, rule
 from quoin import E, Server, ask, asks, free_port, same, wait_for
 from replica import download
 from resp import Error
+from s3 import client_of
 from small_disk import SmallDisk
 from sqs import Sqs
 from web import resp
@@ -93,9 +94,14 @@ def write_marks(cluster, node):
     with Dynamo(cluster[node].directives["aws-port"]) as dynamo:
         table = dynamo.create("marked-table", "id:S", by_term=("term:S",))
         table.put(id="marked-item", term="marked-term", text="marked-attribute")
+    with client_of(cluster[node]) as s3:
+        bucket = s3.create("marked-bucket")
+        bucket.put("marked-name", b"marked-object", {"x-amz-meta-note": "marked-header"})
+        bucket.begin_upload("upload").put(1, b"marked-piece." * 6000)
     return {f"marked-{kind}" for kind in
             "key string large field hash list set zset stream group filter json transaction token "
-            "script function user pattern http queue message table item term attribute".split()}
+            "script function user pattern http queue message table item term attribute "
+            "bucket name object header piece".split()}
 
 
 @pytest.mark.parametrize("directives", [ENCRYPTED, {}], ids=["encrypted", "plain"])

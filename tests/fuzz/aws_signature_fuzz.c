@@ -30,8 +30,11 @@ static bool is_accepted(const struct http_request *request)
     bool is_valid = aws_signature_parse(&signature, request, &error);
     if (is_valid) {
         struct aws_verifier *verifier = aws_verifier_new();
-        struct aws_verification what = {request, &signature, BYTES_LITERAL("other"), SIGNED_AT_S,
-                                        &cache};
+        struct aws_verification what = {.request = request,
+                                        .signature = &signature,
+                                        .secret = BYTES_LITERAL("other"),
+                                        .now_s = SIGNED_AT_S,
+                                        .cache = &cache};
         ASSERT(!aws_verify(verifier, &what, &error));
         what.secret = BYTES_LITERAL("secret");
         is_valid = aws_verify(verifier, &what, &error);

@@ -1,6 +1,6 @@
 /* Parses bytes as the requests of one HTTP connection. The result must not depend on how the bytes
- * are split into reads, and a request must keep the limits. Random bytes are rarely HTTP, so each
- * input is also used as a list of changes to a valid stream. */
+ * are split into reads, and a request must keep the limits unless its body is streamed. Random
+ * bytes are rarely HTTP, so each input is also used as a list of changes to a valid stream. */
 #include "base/util/mem.h"
 #include "base/util/prng.h"
 #include "changed_sample.h"
@@ -17,7 +17,15 @@ static const char valid_stream[] =
     "POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n"
     "3;x=y\r\nabc\r\n10\r\n0123456789abcdef\r\n0\r\nTrailer: t\r\n\r\n"
     "HEAD /u HTTP/1.1\r\nHost: h\r\nConnection: upgrade\r\nUpgrade: h2c\r\n\r\n"
+    "PUT /s HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nTransfer-Encoding: chunked\r\n\r\n"
+    "1a\r\nabcdefghijklmnopqrstuvwxyz\r\n2;x\r\n01\r\n0\r\nTrailer: t\r\n\r\n"
     "GET / HTTP/1.0\r\n\r\n";
+
+static bool streams_put(void *context, const struct http_request *head)
+{
+    (void)context;
+    return strcmp(head->method, "PUT") == 0;
+}
 
 static void note_text(struct buf *notes, struct bytes text)
 {
@@ -42,6 +50,7 @@ static void note_header(struct buf *notes, struct http_header header)
 static void note_request(struct buf *notes, const struct http_request *request)
 {
     ASSERT(request->body.size <= BODY_MAX && request->header_count <= HTTP_HEADERS_MAX);
+    ASSERT(!request->is_streamed || request->body.size == 0);
     ASSERT(bytes_start_with(request->path, BYTES_LITERAL("/")));
     buf_printf(notes, "%s %d %d", request->method, request->keeps_alive,
                http_request_has_type(request, "a/b"));
@@ -72,10 +81,19 @@ static int parse_stream(struct bytes stream, uint64_t read_max, struct buf *note
     struct prng prng = prng_init(stream.size);
     struct http_parser *parser = http_parser_new(BODY_MAX);
     enum http_parsed parsed = HTTP_PARSED_PART;
+    bool is_streamed = false;
     int count = 0;
+    http_parser_set_body_rules(parser, (struct http_body_rules){.streams = streams_put}, NULL);
     while (parsed != HTTP_PARSED_BAD && (stream.size > 0 || parsed == HTTP_PARSED_EXPECTATION)) {
         size_t size = read_max == 0 ? stream.size : (size_t)prng_between(&prng, 1, read_max);
         parsed = parse_copy(parser, &stream, size < stream.size ? size : stream.size);
+        if (is_streamed)
+            buf_append(notes, http_parser_take_body(parser));
+        if (is_streamed && size % 2 == 0)
+            http_parser_free_body(parser);
+        if (parsed == HTTP_PARSED_HEAD)
+            note_request(notes, http_parser_request(parser));
+        is_streamed = parsed == HTTP_PARSED_HEAD || (is_streamed && parsed == HTTP_PARSED_PART);
         if (parsed == HTTP_PARSED_EXPECTATION)
             buf_append_string(notes, "100");
         if (parsed == HTTP_PARSED_BAD)
@@ -109,7 +127,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct buf stream = change_sample(valid_stream, "\r\n \t:;0f/?", bytes_of(data, size));
     int count = check_stream(buf_bytes(&stream));
-    ASSERT(size >= SAMPLE_CHANGE_SIZE || count == 5);
+    ASSERT(size >= SAMPLE_CHANGE_SIZE || count == 6);
     buf_free(&stream);
     (void)check_stream(bytes_of(data, size));
     return 0;

@@ -1,5 +1,5 @@
 """What the clients of all services on aws-port share: signatures, the connection, and servers that
-have the port. sqs.py and dynamo.py begin with examples."""
+have the port. sqs.py, dynamo.py and s3.py begin with examples."""
 
 import collections
 import contextlib
@@ -40,10 +40,12 @@ def sign(request, key, at=None, service="sqs", expires=None, unsigned=()):
         parameters += {"X-Amz-Algorithm": "AWS4-HMAC-SHA256", "X-Amz-Date": stamp,
                        "X-Amz-Credential": f"{key[0]}/{scope}", "X-Amz-Expires": str(expires),
                        "X-Amz-SignedHeaders": names}.items()
-    canonical = "\n".join([request.method, urllib.parse.quote(path),
+    payload = hashlib.sha256(request.body).hexdigest()
+    if service == "s3":
+        payload = "UNSIGNED-PAYLOAD" if expires else headers.get("x-amz-content-sha256", payload)
+    canonical = "\n".join([request.method, path if service == "s3" else urllib.parse.quote(path),
                            encode_query(sorted(parameters)),
-                           "".join(f"{name}:{value}\n" for name, value in signed), names,
-                           hashlib.sha256(request.body).hexdigest()])
+                           "".join(f"{name}:{value}\n" for name, value in signed), names, payload])
     text = f"AWS4-HMAC-SHA256\n{stamp}\n{scope}\n{hashlib.sha256(canonical.encode()).hexdigest()}"
     digest = f"AWS4{key[1]}".encode()
     for part in (*scope.split("/"), text):

@@ -11,6 +11,8 @@ import hashlib
 import json
 import lzma
 import os
+import struct
+import zlib
 
 from dynamo import expressions, item, table_definition
 from options import ROOT
@@ -25,8 +27,9 @@ LIBRARY = "#!lua name=lib\nredis.register_function('twice', function(_, a) retur
 NAMES = [b"element-%03d" % number for number in range(130)]  # too many for one row
 LONG = b"".join(b"%05d" % number for number in range(1800))  # chunks in a blob file
 
-# The commands that make a state, a command that reads it, and its reply.
-State = collections.namedtuple("State", "writes read reply")
+# The commands that make a state, a command that reads it, its reply, and a function that selects
+# the part of the reply that does not depend on the time.
+State = collections.namedtuple("State", "writes read reply select", defaults=[lambda reply: reply])
 
 
 def pairs(names, value):
@@ -67,6 +70,34 @@ def table_states(tag):
                *(dynamo("PutItem", "", Item=one) for one in items)],
               query("p = :v"), (reply % (f"{first},{second}", 2, 2)).encode()),
         State([], query("g = :v", IndexName="by_g"), (reply % (first, 1, 1)).encode()),
+    ]
+
+
+def bucket_states(tag):
+    """An object in its record, and one with a piece. Uploads expire, so none is recorded."""
+    def text(*parts):
+        return b"".join(struct.pack("<I", len(part)) + part for part in parts)
+
+    def put(name, content, offset):
+        record = struct.pack(">17x16s16xBxI", hashlib.md5(content).digest(), 1, zlib.crc32(content))
+        record += text(text(b"content-type", b"a/b"), tags, b"")
+        return ("S3", "PUTOBJECT", f"{tag}/{name}", record, "", "", part, offset, content[offset:])
+
+    def entry(name, content):
+        etag = f'"{hashlib.md5(content).hexdigest()}"'
+        return [name, b"CRC32", 0, len(content), etag.encode()]
+    part, tags, small = b"0123456789abcdef", text(b"k", b"v"), b"small"
+    return [
+        State([("S3", "CREATEBUCKET", tag, "place", tags)], ("S3", "GETBUCKET", tag),
+              [b"place", tags, b""], lambda reply: reply[1:]),
+        State([put("small", small, 0)], ("S3", "GETOBJECT", f"{tag}/small"),
+              struct.pack("<Q", len(small)) + put("small", small, 0)[3][17:] + small,
+              lambda reply: reply[0][9:]),
+        State([("S3", "WRITEPIECE", f"{tag}/long", part, 0, LONG[:100]), put("long", LONG, 100)],
+              ("S3", "GETOBJECT", f"{tag}/long"), LONG, lambda reply: reply[1]),
+        State([], ("S3", "LISTOBJECTS", tag, "", "", "", 9),
+              [entry(b"long", LONG), entry(b"small", small)],
+              lambda reply: [[one[0], *one[2:]] for one in reply[1]]),
     ]
 
 
@@ -124,6 +155,7 @@ def states(tag):
               ("ACL", "DRYRUN", tag, "GET", "a"), b"OK"),
         *queue_states(tag),
         *table_states(tag),
+        *bucket_states(tag),
     ]
 
 
@@ -141,7 +173,8 @@ def check(*servers):
     for server in servers:
         with server.client() as client:
             for state in FLUSHED + LOGGED:
-                same((state.read[:2], client(*state.read)), (state.read[:2], state.reply))
+                reply = state.select(client(*state.read))
+                same((state.read[:2], reply), (state.read[:2], state.reply))
 
 
 # --- A directory as a text file ---

@@ -105,7 +105,7 @@ def test_random_rules_permit_and_refuse_the_same():
                        if theirs.get(name) == row and name not in OTHERWISE)
         arities = {name: ours[name][0] for name in names}
         categories = [name.decode() for name in b("ACL", "CAT")
-                      if name not in (b"sqs", b"dynamo", b"bloom", b"json")]
+                      if name not in (b"sqs", b"dynamo", b"s3", b"bloom", b"json")]
         categories.append("all")
         for number in cases(CASES):
             steps = case(f"{OPTIONS.seed}:{number}", arities, names, categories)

@@ -127,7 +127,7 @@ def test_clients_of_redis_use_tables_also_in_transactions_and_scripts(r, dynamo)
 
 @pytest.mark.single_node("The memory-only mode")
 def test_a_server_that_keeps_its_data_only_in_memory_refuses_tables():
-    with pytest.raises(StartFailed, match="tables promise durability"):
+    with pytest.raises(StartFailed, match="tables and buckets promise durability"):
         DynamoServer(memory_only="yes")
     with Server(memory_only="yes") as server, server.client() as r:
         assert b"promises durability" in r("DYNAMO", "ListTables", "{}")

@@ -118,7 +118,7 @@ def test_a_service_that_the_server_lacks_is_named_after_the_login():
             error = SqsError(sqs.exchange(request))
             same((error.code, error.message.partition(" names ")[2]),
                  (code, f"the service '{name}', which this server does not have. "
-                        "It has: sqs, dynamodb."))
+                        "It has: sqs, dynamodb, s3."))
         same([outcome(sqs, foreign), outcome(sqs, sign(plain, ("no", "key"), service="sns"))],
              [DENIED, UNKNOWN_KEY])
         expect_missing(sign(plain, key, service="sns"), "SignatureDoesNotMatch", "sns")

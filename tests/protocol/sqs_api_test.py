@@ -245,8 +245,16 @@ def test_the_query_protocol_works_with_get_and_with_the_path_of_a_queue(server):
         same(failure(exchange("POST", path, "MessageBody=m")), (400, "MissingAction"))
         same(failure(exchange("POST", path, "Action=SendMessage&MessageBody=%4")),
              (404, "MalformedQueryString"))
-        for method, target in (("GET", "/"), ("PUT", f"{path}?Action=PurgeQueue")):
-            same(exchange(method, target)[::2], (404, b"<UnknownOperationException/>\n"))
+        same(exchange("PUT", f"{path}?Action=PurgeQueue")[::2],
+             (404, b"<UnknownOperationException/>\n"))
+
+
+def test_an_unsigned_request_without_an_action_is_for_s3(server):
+    """curl gives each POST the type of a form."""
+    form = {"Content-Type": "application/x-www-form-urlencoded"}
+    with client_of(server) as sqs:
+        assert b"<ListAllMyBucketsResult" in sqs.exchange(Request("GET", "/", {}, b"")).body
+        assert b"NoSuchBucket" in sqs.exchange(Request("POST", "/none/k?uploads", form, b"")).body
 
 
 def test_urls_have_the_host_of_the_request(server):

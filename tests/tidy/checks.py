@@ -24,8 +24,8 @@ LINE_COLUMNS_MAX = 100
 TEST_NAME_WORDS_MIN = 3
 
 BANNED = ["strcpy", "strcat", "sprintf", "vsprintf", "atoi", "atol", "strtok", "rand", "gets"]
-SERVICES = re.compile(r"(?i:(?<![a-z])(?:sqs|dynamo|dynamodb)(?![a-z]))|"
-                      r"KEYSPACE_QUEUES|KEYSPACE_TABLES|TYPE_QUEUE")
+SERVICES = re.compile(r"(?i:(?<![a-z])(?:sqs|dynamo|dynamodb|s3)(?![a-z0-9]))|"
+                      r"KEYSPACE_QUEUES|KEYSPACE_TABLES|KEYSPACE_BUCKETS|TYPE_QUEUE")
 COMPILERS = ["gcc", "clang"]
 LUA = subprocess.getoutput("pkg-config --cflags lua5.1").replace("-I", "-isystem").split()
 COMPILE = ["-std=c11", "-D_GNU_SOURCE", "-Isrc", "-Itests/lib", *LUA,

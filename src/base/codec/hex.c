@@ -17,6 +17,18 @@ int hex_digit_value(uint8_t byte)
     return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
 }
 
+bool hex_parse(struct bytes digits, uint8_t *out, size_t size)
+{
+    for (size_t i = 0; i < size && digits.size == 2 * size; i++) {
+        int high = hex_digit_value(digits.data[2 * i]),
+            low = hex_digit_value(digits.data[2 * i + 1]);
+        if (high < 0 || low < 0)
+            return false;
+        out[i] = (uint8_t)(high << 4 | low);
+    }
+    return digits.size == 2 * size;
+}
+
 bool hex_parse_u64(struct bytes digits, uint64_t *number)
 {
     ASSERT(digits.size <= 2 * sizeof(*number));

@@ -18,6 +18,9 @@ void hex_format(struct bytes bytes, void *out);
 /* Accepts both cases. Returns -1 if the byte is no hexadecimal digit. */
 int hex_digit_value(uint8_t byte);
 
+/* The reverse of hex_format, for both cases. Returns false unless there are 2 × size digits. */
+MUST_USE bool hex_parse(struct bytes digits, uint8_t *out, size_t size);
+
 /* Parses at most 16 digits. Returns false for any other byte, also for an upper-case digit, so that
  * a name or an id has only one spelling. */
 MUST_USE bool hex_parse_u64(struct bytes digits, uint64_t *number);

@@ -129,7 +129,7 @@ struct config {
     /* HTTP */
     int64_t http_port; /* 0: none */
     bool http_tls;
-    struct config_list http_hosts;
+    struct config_list http_hosts, s3_domains;
 
     /* the APIs of AWS */
     int64_t aws_port; /* 0: none */

@@ -286,6 +286,8 @@ static const struct config_directive table[] = {
 
     INT("aws-port", FIXED, aws_port, 0, 65535, "0", "TCP port for the APIs of AWS; 0: none"),
     BOOL("aws-tls", FIXED, aws_tls, "no", "aws-port uses TLS, with the settings of tls-port"),
+    LIST("s3-domains", NODE, s3_domains, "localhost",
+         "domains under which BUCKET.DOMAIN addresses a bucket of S3"),
 
     INT("sentinel-port", FIXED, sentinel_port, 0, 65535, "0",
         "TCP port for the discovery commands of Redis Sentinel; 0: none"),

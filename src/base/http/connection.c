@@ -8,14 +8,28 @@
 
 enum {
     READ_SIZE = 32 * 1024,
-    WRITE_MAX = 1024 * 1024, /* bytes that are written for one event */
-    JOINED_MAX = 16 * 1024,  /* A body up to this size is written together with its head. */
+    WRITE_MAX = 1024 * 1024,  /* bytes that are written for one event */
+    JOINED_MAX = 16 * 1024,   /* A body up to this size is written together with its head. */
+    RECEIVE_MAX = 256 * 1024, /* bytes of a streamed body that are read for one event */
     TEXT_MAX = 1024,
     UNSCREENED_MAX = 4096, /* bytes of an incomplete body; see http_screen_fn */
     SLOW_BODY_US = 1000 * 1000,
 };
 
-enum state { HANDSHAKE, IDLE, READING, HANDLING, WRITING, DRAINING, CLOSED };
+#define CONTINUE "HTTP/1.1 100 Continue\r\n\r\n"
+
+enum state { HANDSHAKE, IDLE, READING, HANDLING, RECEIVING, SENDING, WRITING, DRAINING, CLOSED };
+
+/* What a handler that streams has done. All zero is valid. */
+struct stream {
+    void (*notify)(void *state);
+    void *state;
+    enum http_flow failure; /* HTTP_FLOW_OK: none */
+    bool has_begun_receiving;
+    size_t received; /* since the last event */
+    uint64_t unsent; /* of the body of the response */
+    size_t held;     /* http_note_held_size */
+};
 
 struct http_connection {
     struct http_connections *connections;
@@ -32,6 +46,7 @@ struct http_connection {
     void (*notify_timeout)(void *state); /* may be NULL */
     void *hangup_state, *timeout_state;
     uint64_t timeout_at_us;
+    struct stream stream;
     void *owner_state;
     size_t memory;    /* its part of counters.memory */
     bool is_screened; /* The present request may send its body. */
@@ -65,9 +80,9 @@ static void return_spare(struct buf *buf, struct buf *spare)
 static bool count_memory(struct http_connection *connection)
 {
     struct http_connections *connections = connection->connections;
-    size_t size = connection->state == CLOSED
-                      ? 0
-                      : http_parser_body_size(connection->parser) + connection->body.size;
+    size_t size = connection->state == CLOSED ? 0
+                                              : http_parser_body_size(connection->parser) +
+                                                    connection->body.size + connection->stream.held;
     connections->counters.memory = connections->counters.memory - connection->memory + size;
     connection->memory = size;
     return size <= READ_SIZE || connections->limits.memory_max == 0 ||
@@ -81,10 +96,12 @@ static uint64_t time_limit_us(const struct http_limits *limits, enum state state
     switch (state) {
     case HANDSHAKE:
     case READING:
+    case RECEIVING:
     case DRAINING:
         return limits->request_us;
     case IDLE:
         return limits->idle_us;
+    case SENDING:
     case WRITING:
         return limits->write_us;
     case HANDLING:
@@ -92,6 +109,12 @@ static uint64_t time_limit_us(const struct http_limits *limits, enum state state
         return 0;
     }
     UNREACHABLE();
+}
+
+static bool has_handler(const struct http_connection *connection)
+{
+    return connection->state == HANDLING || connection->state == RECEIVING ||
+           connection->state == SENDING;
 }
 
 static bool is_anonymous(const struct http_connection *connection)
@@ -219,14 +242,39 @@ static void begin_writing(struct http_connection *connection, enum state after)
     write_output(connection);
 }
 
+static void make_head(struct http_connection *connection, struct http_response response,
+                      uint64_t body_size, enum state after)
+{
+    struct buf *head = &connection->head;
+    borrow_spare(head, &connection->connections->spare_head);
+    http_response_begin(head, &response, body_size, &connection->connections->date);
+    buf_append_string(head, connection->connections->headers);
+    buf_append_string(head, after == IDLE ? "\r\n" : "Connection: close\r\n\r\n");
+}
+
+static void forget_request(struct http_connection *connection)
+{
+    http_parser_reset(connection->parser);
+    connection->notify_hangup = connection->notify_timeout = NULL;
+    connection->stream = (struct stream){0};
+    connection->is_screened = false;
+}
+
+static enum state state_after_response(const struct http_connection *connection)
+{
+    const struct http_request *request = http_parser_request(connection->parser);
+    bool is_incomplete = request->lacks_body || http_parser_head(connection->parser) != NULL ||
+                         connection->stream.failure != HTTP_FLOW_OK;
+    if (request->keeps_alive && !connection->is_last && !is_incomplete)
+        return IDLE;
+    return connection->input.size > 0 || is_incomplete ? DRAINING : CLOSED;
+}
+
 static void send_response(struct http_connection *connection, struct http_response response,
                           struct buf *body, enum state after)
 {
     struct buf *head = &connection->head;
-    borrow_spare(head, &connection->connections->spare_head);
-    http_response_begin(head, &response, body->size, &connection->connections->date);
-    buf_append_string(head, connection->connections->headers);
-    buf_append_string(head, after == IDLE ? "\r\n" : "Connection: close\r\n\r\n");
+    make_head(connection, response, body->size, after);
     if (http_parser_is_head(connection->parser))
         buf_free(body);
     if (body->size <= JOINED_MAX) {
@@ -235,25 +283,20 @@ static void send_response(struct http_connection *connection, struct http_respon
     }
     connection->body = *body;
     *body = (struct buf){0};
-    http_parser_reset(connection->parser);
-    connection->is_screened = false;
+    forget_request(connection);
     begin_writing(connection, after);
 }
 
 void http_respond(struct http_connection *connection, struct http_response response,
                   struct buf *body)
 {
-    ASSERT(connection->state == HANDLING);
-    connection->notify_hangup = connection->notify_timeout = NULL;
+    ASSERT(has_handler(connection));
     if (connection->conn.source.fd < 0) {
         buf_free(body);
         close_connection(connection);
         return;
     }
-    const struct http_request *request = http_parser_request(connection->parser);
-    bool keeps_alive = request->keeps_alive && !connection->is_last;
-    enum state last = connection->input.size > 0 || request->lacks_body ? DRAINING : CLOSED;
-    send_response(connection, response, body, keeps_alive ? IDLE : last);
+    send_response(connection, response, body, state_after_response(connection));
     if (connection->is_aborted && connection->state != CLOSED)
         close_connection(connection);
 }
@@ -327,18 +370,20 @@ static bool reclaim_memory(struct http_connection *needy)
     return false;
 }
 
-static bool may_receive_body(struct http_connection *connection)
+static bool may_receive_body(struct http_connection *connection, enum http_parsed parsed)
 {
     const struct http_connections *connections = connection->connections;
+    bool is_large =
+        parsed == HTTP_PARSED_PART && http_parser_body_size(connection->parser) > UNSCREENED_MAX;
     if (connection->is_screened || connections->screen == NULL ||
-        http_parser_body_size(connection->parser) <= UNSCREENED_MAX)
+        (parsed != HTTP_PARSED_EXPECTATION && !is_large))
         return true;
     connection->is_screened =
         connections->screen(connections->owner_context, http_parser_head(connection->parser));
     return connection->is_screened;
 }
 
-static void parse_input(struct http_connection *connection)
+static enum http_parsed run_parser(struct http_connection *connection)
 {
     size_t consumed;
     enum http_parsed parsed =
@@ -346,7 +391,13 @@ static void parse_input(struct http_connection *connection)
     buf_consume(&connection->input, consumed);
     if (connection->input.size == 0)
         return_spare(&connection->input, &connection->connections->spare_input);
-    if (parsed == HTTP_PARSED_PART && !may_receive_body(connection)) {
+    return parsed;
+}
+
+static void parse_input(struct http_connection *connection)
+{
+    enum http_parsed parsed = run_parser(connection);
+    if (!may_receive_body(connection, parsed)) {
         http_parser_skip_body(connection->parser);
         parsed = HTTP_PARSED_REQUEST;
     }
@@ -362,9 +413,10 @@ static void parse_input(struct http_connection *connection)
         wait_for_input(connection, false);
         return;
     case HTTP_PARSED_EXPECTATION:
-        buf_append_string(&connection->head, "HTTP/1.1 100 Continue\r\n\r\n");
+        buf_append_string(&connection->head, CONTINUE);
         begin_writing(connection, READING);
         return;
+    case HTTP_PARSED_HEAD:
     case HTTP_PARSED_REQUEST:
         call_handler(connection);
         return;
@@ -462,6 +514,142 @@ static void handle_hangup(struct http_connection *connection, uint32_t what)
         notify(connection->hangup_state);
 }
 
+/* ---- streams ---- */
+
+void http_watch_flow(struct http_connection *connection, void (*notify)(void *state), void *state)
+{
+    ASSERT(has_handler(connection));
+    connection->stream.notify = notify;
+    connection->stream.state = state;
+}
+
+void http_note_held_size(struct http_connection *connection, size_t size)
+{
+    connection->stream.held = size;
+    (void)count_memory(connection);
+}
+
+/* The connection may end. */
+static void end_wait(struct http_connection *connection, enum http_flow failure)
+{
+    enter(connection, HANDLING);
+    connection->stream.failure = failure;
+    connection->stream.received = 0;
+    connection->stream.notify(connection->stream.state);
+}
+
+static enum http_flow fail_stream(struct http_connection *connection)
+{
+    enter(connection, HANDLING);
+    return connection->stream.failure = HTTP_FLOW_BROKEN;
+}
+
+static enum http_flow check_stream(struct http_connection *connection)
+{
+    ASSERT(has_handler(connection) && connection->stream.notify != NULL);
+    return connection->conn.source.fd < 0 ? HTTP_FLOW_BROKEN : connection->stream.failure;
+}
+
+/* A client that waits for this line has read all earlier responses, so the socket has room. */
+static bool send_continue(struct http_connection *connection)
+{
+    size_t put = 0;
+    return !http_parser_expects_continue(connection->parser) ||
+           (conn_write(&connection->conn, CONTINUE, sizeof(CONTINUE) - 1, &put) == CONN_OK &&
+            put == sizeof(CONTINUE) - 1);
+}
+
+static enum http_flow await_body(struct http_connection *connection, bool has_work)
+{
+    if (connection->input.size == 0)
+        return_spare(&connection->input, &connection->connections->spare_input);
+    if (!has_work)
+        http_parser_free_body(connection->parser);
+    if (connection->state != RECEIVING)
+        enter(connection, RECEIVING);
+    wait_for_input(connection, has_work);
+    return HTTP_FLOW_WAITS;
+}
+
+enum http_flow http_receive(struct http_connection *connection, struct bytes *part)
+{
+    struct stream *stream = &connection->stream;
+    enum http_flow flow = check_stream(connection);
+    *part = (struct bytes){0};
+    if (flow != HTTP_FLOW_OK)
+        return flow;
+    ASSERT(http_parser_head(connection->parser) != NULL);
+    if (!stream->has_begun_receiving && !send_continue(connection))
+        return fail_stream(connection);
+    stream->has_begun_receiving = true;
+    if (stream->received >= RECEIVE_MAX)
+        return await_body(connection, true);
+    enum conn_err err = connection->input.size > 0 ? CONN_OK : read_input(connection);
+    if (err != CONN_OK)
+        return err == CONN_AGAIN ? await_body(connection, false) : fail_stream(connection);
+    stream->received += connection->input.size;
+    enter(connection, HANDLING);
+    enum http_parsed parsed = run_parser(connection);
+    if (parsed == HTTP_PARSED_BAD) {
+        connection->connections->counters.bad_requests++;
+        return fail_stream(connection);
+    }
+    *part = http_parser_take_body(connection->parser);
+    return parsed == HTTP_PARSED_REQUEST ? HTTP_FLOW_ENDED : HTTP_FLOW_OK;
+}
+
+void http_begin_stream(struct http_connection *connection, struct http_response response,
+                       uint64_t size)
+{
+    ASSERT(has_handler(connection) && connection->head.size == 0);
+    connection->after_writing = state_after_response(connection);
+    make_head(connection, response, size, connection->after_writing);
+    connection->stream.unsent = http_parser_is_head(connection->parser) ? 0 : size;
+}
+
+enum http_flow http_send(struct http_connection *connection, struct bytes data, size_t *sent)
+{
+    ASSERT(connection->head.size > 0 && data.size <= connection->stream.unsent);
+    enum http_flow flow = check_stream(connection);
+    enum conn_err err = CONN_OK;
+    size_t before = connection->written;
+    *sent = 0;
+    if (flow != HTTP_FLOW_OK)
+        return flow;
+    for (size_t put = 0; err == CONN_OK && connection->written < connection->head.size; put = 0) {
+        struct bytes rest = next_output(connection);
+        err = conn_write(&connection->conn, rest.data, rest.size, &put);
+        connection->written += put;
+    }
+    for (size_t put = 0; err == CONN_OK && *sent < data.size; put = 0) {
+        err = conn_write(&connection->conn, data.data + *sent, data.size - *sent, &put);
+        *sent += put;
+    }
+    connection->stream.unsent -= *sent;
+    if (err == CONN_BROKEN)
+        return fail_stream(connection);
+    if (err == CONN_OK || *sent > 0 || connection->written > before || connection->state != SENDING)
+        enter(connection, err == CONN_OK ? HANDLING : SENDING);
+    if (err == CONN_OK)
+        return HTTP_FLOW_OK;
+    watch(connection, conn_write_event(&connection->conn));
+    return HTTP_FLOW_WAITS;
+}
+
+void http_end_stream(struct http_connection *connection)
+{
+    ASSERT(has_handler(connection) && connection->head.size > 0);
+    if (connection->conn.source.fd < 0 || connection->stream.unsent > 0 || connection->is_aborted) {
+        close_connection(connection);
+        return;
+    }
+    bool must_close = connection->is_last && connection->after_writing == IDLE;
+    forget_request(connection);
+    begin_writing(connection, must_close ? CLOSED : connection->after_writing);
+}
+
+/* ---- events ---- */
+
 bool http_connection_is_in_handshake(const struct net_source *source)
 {
     return CONTAINER_OF(source, struct http_connection, conn.source)->state == HANDSHAKE;
@@ -483,6 +671,10 @@ void http_connection_handle_event(struct net_source *source, uint32_t what)
     case HANDLING:
         handle_hangup(connection, what);
         return;
+    case RECEIVING:
+    case SENDING:
+        end_wait(connection, HTTP_FLOW_OK);
+        return;
     case WRITING:
         write_output(connection);
         return;
@@ -496,7 +688,7 @@ void http_connection_handle_event(struct net_source *source, uint32_t what)
 
 void http_watch_hangup(struct http_connection *connection, void (*notify)(void *state), void *state)
 {
-    ASSERT(connection->state == HANDLING);
+    ASSERT(has_handler(connection));
     connection->notify_hangup = notify;
     connection->hangup_state = state;
 }
@@ -504,7 +696,7 @@ void http_watch_hangup(struct http_connection *connection, void (*notify)(void *
 void http_watch_timeout(struct http_connection *connection, uint64_t timeout_us,
                         void (*notify)(void *state), void *state)
 {
-    ASSERT(connection->state == HANDLING);
+    ASSERT(has_handler(connection));
     connection->notify_timeout = notify;
     connection->timeout_state = state;
     connection->timeout_at_us = connection->connections->now_us + timeout_us;
@@ -522,7 +714,7 @@ void *http_connection_state(const struct http_connection *connection)
 
 void http_close(struct http_connection *connection)
 {
-    if (connection->state == HANDLING)
+    if (has_handler(connection))
         connection->is_last = true;
     else if (connection->state == WRITING && connection->after_writing != READING)
         connection->after_writing = CLOSED;
@@ -539,13 +731,26 @@ void http_evict(struct http_connection *connection)
 {
     if (connection->has_logged_in)
         http_close(connection);
-    else if (connection->state == HANDLING)
+    else if (has_handler(connection))
         connection->is_last = connection->is_aborted = true;
     else
         close_connection(connection);
 }
 
 /* ---- all connections ---- */
+
+/* The handler of a stream ends its connection, now or soon. */
+static void displace_connection(struct http_connection *connection, enum http_flow failure)
+{
+    if (!has_handler(connection)) {
+        drop_connection(connection);
+        return;
+    }
+    connection->connections->counters.dropped++;
+    if (failure == HTTP_FLOW_BROKEN)
+        close_socket(connection);
+    end_wait(connection, failure);
+}
 
 /* Closes the oldest connection of the largest of four groups: with or without a login, and waiting
  * for input or writing. So idle clients cannot cut off a response, nor anonymous ones a request
@@ -558,15 +763,15 @@ static bool make_room(struct http_connections *connections)
     } groups[4] = {0}, *largest = groups;
     for (struct list *at = connections->open.next; at != &connections->open; at = at->next) {
         struct http_connection *connection = connection_at(at);
-        struct group *group =
-            &groups[2 * !is_anonymous(connection) + (connection->state == WRITING)];
+        bool is_writing = connection->state == WRITING || connection->state == SENDING;
+        struct group *group = &groups[2 * !is_anonymous(connection) + is_writing];
         if (connection->state != HANDLING && group->count++ == 0)
             group->oldest = connection;
     }
     for (size_t i = 1; i < COUNT_OF(groups); i++)
         largest = groups[i].count > largest->count ? &groups[i] : largest;
     if (largest->oldest != NULL)
-        drop_connection(largest->oldest);
+        displace_connection(largest->oldest, HTTP_FLOW_BROKEN);
     return largest->oldest != NULL;
 }
 
@@ -594,8 +799,8 @@ void http_connections_add(struct http_connections *connections, int fd)
     }
     connections->counters.connections++;
     connection->parser = http_parser_new(connections->limits.body_max);
-    http_parser_limit_length(connection->parser, connections->find_length_max,
-                             connections->owner_context);
+    http_parser_set_body_rules(connection->parser, connections->body_rules,
+                               connections->owner_context);
     list_init(&connection->link);
     enter(connection, connections->tls != NULL ? HANDSHAKE : IDLE);
     if (connections->owner.open != NULL)
@@ -610,14 +815,19 @@ static void close_overdue(struct http_connection *connection)
     else if (connection->state == READING)
         refuse_slow_request(connection);
     else
-        drop_connection(connection);
+        displace_connection(connection,
+                            connection->state == RECEIVING ? HTTP_FLOW_LATE : HTTP_FLOW_BROKEN);
 }
 
+/* A handler that is notified may end other connections, too. */
 void http_connections_close_overdue(struct http_connections *connections)
 {
-    struct list *at, *after;
-    LIST_FOR_EACH(at, after, &connections->open) {
-        struct http_connection *connection = connection_at(at);
+    struct list left;
+    list_move_all(&connections->open, &left);
+    while (!list_is_empty(&left)) {
+        struct http_connection *connection = connection_at(left.next);
+        list_remove(&connection->link);
+        list_push_back(&connections->open, &connection->link);
         void (*notify)(void *state) = connection->notify_timeout;
         if (is_overdue(connection)) {
             close_overdue(connection);
@@ -631,7 +841,7 @@ void http_connections_close_overdue(struct http_connections *connections)
 void http_connections_close_all(struct http_connections *connections)
 {
     while (!list_is_empty(&connections->open)) {
-        ASSERT(connection_at(connections->open.next)->state != HANDLING);
+        ASSERT(!has_handler(connection_at(connections->open.next)));
         close_connection(connection_at(connections->open.next));
     }
     http_connections_free_closed(connections);

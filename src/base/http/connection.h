@@ -6,6 +6,7 @@
  *                           |  +--- 100 Continue ----+  +--> DRAINING --> CLOSED
  *                           +--- a bad or slow request -->
  *
+ * A handler that streams leaves HANDLING for RECEIVING or SENDING while it waits for its client.
  * Every state but HANDLING has a deadline. */
 #pragma once
 
@@ -23,8 +24,8 @@ typedef void http_handler_fn(void *context, struct http_connection *connection,
                              const struct http_request *request);
 
 /* Returns whether the head of a request has credentials that may be valid. It is called before the
- * server keeps more than a few kilobytes of an incomplete body. If not, the handler gets the
- * request at once, with lacks_body, and must refuse it. */
+ * server keeps more than a few kilobytes of an incomplete body, or sends "100 Continue". If not,
+ * the handler gets the request at once, with lacks_body, and must refuse it. */
 typedef bool http_screen_fn(void *context, const struct http_request *head);
 
 struct http_limits {
@@ -66,8 +67,7 @@ void http_respond_text(struct http_connection *connection, struct http_response 
 void http_watch_hangup(struct http_connection *connection, void (*notify)(void *state),
                        void *state);
 
-/* `notify` is called once if there is no response within this time, at most a second late. It must
- * not end another connection. */
+/* `notify` is called once if there is no response within this time, at most a second late. */
 void http_watch_timeout(struct http_connection *connection, uint64_t timeout_us,
                         void (*notify)(void *state), void *state);
 
@@ -87,6 +87,39 @@ void http_note_login(struct http_connection *connection);
 /* Like http_close, for a connection that the owner no longer counts. A client that has never logged
  * in receives only what its socket takes at once, so it cannot keep the descriptor. */
 void http_evict(struct http_connection *connection);
+
+/* ---- for handlers that stream ----
+ *
+ * The handler has the buffers, and so decides about the memory. Deadlines measure progress. */
+
+enum http_flow {
+    HTTP_FLOW_OK,
+    HTTP_FLOW_WAITS,  /* The function of http_watch_flow is called when the client is ready. */
+    HTTP_FLOW_ENDED,  /* The body of the request is complete. */
+    HTTP_FLOW_LATE,   /* The client has missed its deadline. This and the next result are final. */
+    HTTP_FLOW_BROKEN, /* The connection is lost, or the body is cut short or not valid HTTP. */
+};
+
+/* `notify` is called after HTTP_FLOW_WAITS, also if the wait has failed. */
+void http_watch_flow(struct http_connection *connection, void (*notify)(void *state), void *state);
+
+/* Sets *part to the next bytes of a streamed body, which are valid until the next call. They may be
+ * empty, and may come with any result. The first call sends "100 Continue" if it is expected. The
+ * handler may respond at any time; before the end of the body, this ends the connection. */
+MUST_USE enum http_flow http_receive(struct http_connection *connection, struct bytes *part);
+
+/* These functions replace http_respond. http_send writes the head, and as much of `data` as the
+ * socket takes, and sets *sent. It returns HTTP_FLOW_OK if that was all. The next call must begin
+ * with the bytes that were left. Unless the whole head and `size` bytes were sent, or none for
+ * HEAD, http_end_stream closes the connection, so that the client notices it. */
+void http_begin_stream(struct http_connection *connection, struct http_response response,
+                       uint64_t size);
+MUST_USE enum http_flow http_send(struct http_connection *connection, struct bytes data,
+                                  size_t *sent);
+void http_end_stream(struct http_connection *connection);
+
+/* Counts the buffers of the handler in http_counters.memory, until its response ends. */
+void http_note_held_size(struct http_connection *connection, size_t size);
 
 /* ---- for base/http/server.c ---- */
 
@@ -111,8 +144,8 @@ struct http_connections {
     void *context;
     struct http_owner owner;
     http_screen_fn *screen;
-    http_length_max_fn *find_length_max;
-    void *owner_context; /* also of these two functions */
+    struct http_body_rules body_rules;
+    void *owner_context; /* also of the functions of these two fields */
     struct http_date date;
     /* Empty buffers that a connection borrows while it reads or writes. So a connection that waits
      * has none, and a small request allocates none. */

@@ -18,8 +18,11 @@ struct progress {
     enum phase phase;
     bool has_begun, has_method, has_target;
     size_t head_size;
-    size_t framed_size;  /* bytes after the head, with the framing of chunks */
-    uint32_t framed_end; /* the last four of these bytes; the very last is the lowest */
+    /* The bytes after the head, with the framing of chunks. For a streamed body, they count from
+     * its last byte of content. */
+    size_t framed_size;
+    const uint8_t *content_end; /* in the present input, if it has streamed content */
+    uint32_t framed_end;        /* the last four of these bytes; the very last is the lowest */
     struct bytes target;
     struct http_header header; /* the one that is being parsed */
     struct buf body;
@@ -30,7 +33,7 @@ struct progress {
 struct http_parser {
     llhttp_t llhttp;
     size_t body_max;
-    http_length_max_fn *find_length_max;
+    struct http_body_rules rules;
     void *context;
     struct progress now;
     struct http_header headers[HTTP_HEADERS_MAX];
@@ -140,7 +143,11 @@ static int end_head(llhttp_t *llhttp)
 static int add_to_body(llhttp_t *llhttp, const char *at, size_t size)
 {
     struct http_parser *parser = llhttp->data;
-    if (size > parser->body_max - parser->now.body.size) {
+    if (size == 0) /* llhttp reports this for an empty input. */
+        return HPE_OK;
+    if (parser->now.request.is_streamed) {
+        parser->now.content_end = (const uint8_t *)at + size;
+    } else if (size > parser->body_max - parser->now.body.size) {
         (void)refuse_large_body(parser, parser->body_max);
         return HPE_USER;
     }
@@ -237,12 +244,21 @@ static bool split_target(struct http_parser *parser)
 
 static bool check_length(struct http_parser *parser)
 {
+    struct http_request *request = &parser->now.request;
+    const struct http_body_rules *rules = &parser->rules;
     size_t length_max = parser->body_max;
-    if (parser->find_length_max != NULL && parser->llhttp.content_length > HTTP_HEAD_MAX) {
-        size_t own = parser->find_length_max(parser->context, &parser->now.request);
+    request->length = parser->llhttp.content_length;
+    request->is_chunked = (parser->llhttp.flags & F_CHUNKED) != 0;
+    bool may_be_large = request->length > HTTP_HEAD_MAX || request->is_chunked;
+    request->is_streamed =
+        may_be_large && rules->streams != NULL && rules->streams(parser->context, request);
+    if (request->is_streamed)
+        return true;
+    if (may_be_large && rules->find_length_max != NULL) {
+        size_t own = rules->find_length_max(parser->context, request);
         length_max = own < length_max ? own : length_max;
     }
-    return parser->llhttp.content_length <= length_max || refuse_large_body(parser, length_max);
+    return request->length <= length_max || refuse_large_body(parser, length_max);
 }
 
 static bool check_framing(struct http_parser *parser)
@@ -339,22 +355,36 @@ static bool check_end_of_chunks(struct http_parser *parser)
            refuse(parser, 400, "The last line of the chunks does not end with CR LF.");
 }
 
-static bool parse_body(struct http_parser *parser, struct bytes input, size_t *used)
+static bool parse_slice(struct http_parser *parser, struct bytes input, size_t *used)
 {
     struct progress *now = &parser->now;
-    size_t room = 2 * parser->body_max + HTTP_HEAD_MAX - now->framed_size;
+    size_t framed_max = 2 * parser->body_max + HTTP_HEAD_MAX, room = framed_max - now->framed_size;
+    now->content_end = NULL;
     if (!run_llhttp(parser, bytes_of(input.data, input.size < room ? input.size : room), used))
         return false;
-    now->framed_size += *used;
+    now->framed_size = now->content_end == NULL ? now->framed_size + *used
+                                                : (size_t)(input.data + *used - now->content_end);
     for (size_t i = *used < sizeof(uint32_t) ? 0 : *used - sizeof(uint32_t); i < *used; i++)
         now->framed_end = now->framed_end << 8 | input.data[i];
-    now->request.body = buf_bytes(&now->body);
+    if (!now->request.is_streamed)
+        now->request.body = buf_bytes(&now->body);
     if (now->phase == PHASE_COMPLETE)
         return check_end_of_chunks(parser);
-    return *used < room || refuse(parser, 413, "The chunks of the request have too much framing.");
+    return now->framed_size < framed_max ||
+           refuse(parser, 413, "The chunks of the request have too much framing.");
 }
 
-static bool expects_continue(const struct http_parser *parser)
+/* Only a streamed body may need several slices. */
+static bool parse_body(struct http_parser *parser, struct bytes input, size_t *used)
+{
+    bool is_valid = parse_slice(parser, input, used);
+    for (size_t more = 0; is_valid && parser->now.phase != PHASE_COMPLETE && *used < input.size;
+         *used += more)
+        is_valid = parse_slice(parser, bytes_skip(input, *used), &more);
+    return is_valid;
+}
+
+bool http_parser_expects_continue(const struct http_parser *parser)
 {
     return parser->llhttp.http_minor > 0 &&
            http_request_header(&parser->now.request, "expect").data != NULL;
@@ -369,7 +399,9 @@ enum http_parsed http_parse(struct http_parser *parser, struct bytes input, size
             return HTTP_PARSED_BAD;
         if (parser->now.phase == PHASE_HEAD)
             return HTTP_PARSED_PART;
-        if (expects_continue(parser))
+        if (parser->now.request.is_streamed)
+            return HTTP_PARSED_HEAD;
+        if (http_parser_expects_continue(parser))
             return HTTP_PARSED_EXPECTATION;
         input = bytes_of(input.data + *consumed, input.size - *consumed);
     }
@@ -388,15 +420,15 @@ struct http_parser *http_parser_new(size_t body_max)
     struct http_parser *parser = mem_alloc(sizeof(*parser));
     parser->now.body = (struct buf){0};
     parser->body_max = body_max;
-    parser->find_length_max = NULL;
+    parser->rules = (struct http_body_rules){0};
     http_parser_reset(parser);
     return parser;
 }
 
-void http_parser_limit_length(struct http_parser *parser, http_length_max_fn *function,
-                              void *context)
+void http_parser_set_body_rules(struct http_parser *parser, struct http_body_rules rules,
+                                void *context)
 {
-    parser->find_length_max = function;
+    parser->rules = rules;
     parser->context = context;
 }
 
@@ -417,8 +449,23 @@ void http_parser_reset(struct http_parser *parser)
 
 const struct http_request *http_parser_request(const struct http_parser *parser)
 {
-    ASSERT(parser->now.phase == PHASE_COMPLETE);
+    ASSERT(parser->now.phase == PHASE_COMPLETE || parser->now.request.is_streamed);
     return &parser->now.request;
+}
+
+struct bytes http_parser_take_body(struct http_parser *parser)
+{
+    struct progress *now = &parser->now;
+    struct bytes part = buf_bytes(&now->body);
+    ASSERT(now->request.is_streamed);
+    buf_clear(&now->body);
+    return part;
+}
+
+void http_parser_free_body(struct http_parser *parser)
+{
+    ASSERT(parser->now.request.is_streamed && parser->now.body.size == 0);
+    buf_free(&parser->now.body);
 }
 
 const struct http_fault *http_parser_fault(const struct http_parser *parser)

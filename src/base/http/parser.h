@@ -15,6 +15,9 @@ enum http_parsed {
     /* The head is valid, and the client waits for "100 Continue". Call http_parse again, also if no
      * input is left. */
     HTTP_PARSED_EXPECTATION,
+    /* The head is valid, and its body is streamed. http_parser_request has it. Each further call
+     * adds to http_parser_take_body, until one returns HTTP_PARSED_REQUEST. */
+    HTTP_PARSED_HEAD,
     HTTP_PARSED_REQUEST, /* http_parser_request has it. Call http_parser_reset before the next. */
     HTTP_PARSED_BAD,     /* http_parser_fault has the reason. Nothing more can be parsed. */
 };
@@ -34,9 +37,18 @@ void http_parser_free(struct http_parser *parser); /* NULL is legal */
 /* Returns the largest Content-Length for a request with this head. It cannot raise body_max. */
 typedef size_t http_length_max_fn(void *context, const struct http_request *head);
 
-/* The function, which may be NULL, is called only for lengths above HTTP_HEAD_MAX. */
-void http_parser_limit_length(struct http_parser *parser, http_length_max_fn *function,
-                              void *context);
+/* Returns whether the body is streamed. Then only the framing between two of its bytes has the
+ * limit above. */
+typedef bool http_streams_fn(void *context, const struct http_request *head);
+
+/* Each function may be NULL. They are called only for chunks, or lengths above HTTP_HEAD_MAX. */
+struct http_body_rules {
+    http_length_max_fn *find_length_max;
+    http_streams_fn *streams;
+};
+
+void http_parser_set_body_rules(struct http_parser *parser, struct http_body_rules rules,
+                                void *context);
 
 /* Copies bytes from the beginning of the input, and sets *consumed to their number. It consumes
  * nothing after the end of the request. */
@@ -46,6 +58,14 @@ MUST_USE enum http_parsed http_parse(struct http_parser *parser, struct bytes in
 /* Both results are valid until http_parser_reset. */
 const struct http_request *http_parser_request(const struct http_parser *parser);
 const struct http_fault *http_parser_fault(const struct http_parser *parser);
+
+/* Removes the bytes of a streamed body that were parsed. They are valid until the next call of
+ * http_parse. */
+struct bytes http_parser_take_body(struct http_parser *parser);
+void http_parser_free_body(struct http_parser *parser); /* frees their memory before a long wait */
+
+/* Returns whether the head asks for "100 Continue". */
+bool http_parser_expects_continue(const struct http_parser *parser);
 
 /* Returns the request while its body is incomplete, and otherwise NULL. */
 const struct http_request *http_parser_head(const struct http_parser *parser);

@@ -39,8 +39,9 @@ bool http_request_has_type(const struct http_request *request, const char *type)
 }
 
 /* "name:80" becomes "name", and "[::1]:80" becomes "[::1]". */
-static struct bytes without_port(struct bytes host)
+struct bytes http_request_host_name(const struct http_request *request)
 {
+    struct bytes host = request->host;
     size_t size = host.size;
     while (size > 0 && host.data[size - 1] >= '0' && host.data[size - 1] <= '9')
         size--;
@@ -63,7 +64,7 @@ static bool is_numeric_address(struct bytes name)
 /* A request without a host does not come from a browser. */
 bool http_request_has_own_host(const struct http_request *request, char *const *names, size_t count)
 {
-    struct bytes name = without_port(request->host);
+    struct bytes name = http_request_host_name(request);
     if (request->host.data == NULL || bytes_is_word(name, "localhost") || is_numeric_address(name))
         return true;
     for (size_t i = 0; i < count; i++) {

@@ -25,7 +25,10 @@ struct http_request {
     struct bytes host;
     const struct http_header *headers;
     size_t header_count;
+    uint64_t length;   /* of Content-Length; 0 without it */
+    bool is_chunked;   /* It has Transfer-Encoding instead. */
     struct bytes body; /* without the framing of chunks */
+    bool is_streamed;  /* `body` is empty, and the handler reads it with http_receive. */
     bool lacks_body;   /* The body was not received; see http_screen_fn. */
     bool keeps_alive;  /* The client may send another request on this connection. */
 };
@@ -42,6 +45,9 @@ bool http_request_has_type(const struct http_request *request, const char *type)
  * (DNS rebinding). */
 bool http_request_has_own_host(const struct http_request *request, char *const *names,
                                size_t count);
+
+/* Returns `host` without its port. */
+struct bytes http_request_host_name(const struct http_request *request);
 
 /* Decodes the value of the header Authorization with the scheme Basic (RFC 7617). *user and
  * *password point into `decoded`, which must be empty. Returns false for any other value. */

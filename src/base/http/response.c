@@ -15,6 +15,8 @@ static const char *phrase_of(int status)
     } phrases[] = {
         {200, "OK"},
         {202, "Accepted"},
+        {204, "No Content"},
+        {206, "Partial Content"},
         {304, "Not Modified"},
         {400, "Bad Request"},
         {401, "Unauthorized"},
@@ -23,9 +25,12 @@ static const char *phrase_of(int status)
         {405, "Method Not Allowed"},
         {408, "Request Timeout"},
         {409, "Conflict"},
+        {411, "Length Required"},
+        {412, "Precondition Failed"},
         {413, "Content Too Large"},
         {414, "URI Too Long"},
         {415, "Unsupported Media Type"},
+        {416, "Range Not Satisfiable"},
         {417, "Expectation Failed"},
         {431, "Request Header Fields Too Large"},
         {500, "Internal Server Error"},
@@ -63,21 +68,25 @@ static void append_number(struct buf *out, const char *before, uint64_t number, 
     buf_append_string(out, after);
 }
 
-void http_response_begin(struct buf *out, const struct http_response *response, size_t body_size,
+void http_response_begin(struct buf *out, const struct http_response *response, uint64_t body_size,
                          struct http_date *date)
 {
     ASSERT(response->status >= 200 && response->status <= 599);
-    ASSERT(response->status != 304 || body_size == 0);
+    bool has_body = response->status != 204 && response->status != 304;
+    const char *type = response->type == NULL ? HTTP_PLAIN_TEXT : response->type;
+    ASSERT(has_body || body_size == 0);
     append_number(out, "HTTP/1.1 ", (uint64_t)response->status, " ");
     buf_append_string(out, phrase_of(response->status));
     buf_append_string(out, "\r\n");
     update_date(date);
     buf_append_string(out, date->line);
-    if (response->status != 304) {
+    if (has_body && type[0] != 0) {
         buf_append_string(out, "Content-Type: ");
-        buf_append_string(out, response->type == NULL ? HTTP_PLAIN_TEXT : response->type);
-        append_number(out, "\r\nContent-Length: ", body_size, "\r\n");
+        buf_append_string(out, type);
+        buf_append_string(out, "\r\n");
     }
+    if (has_body)
+        append_number(out, "Content-Length: ", body_size, "\r\n");
     if (response->headers != NULL)
         buf_append_string(out, response->headers);
 }

@@ -64,7 +64,7 @@ struct http_server *http_server_new(const struct http_options *options)
                                                     .context = server,
                                                     .owner = options->owner,
                                                     .screen = options->screen,
-                                                    .find_length_max = options->find_length_max,
+                                                    .body_rules = options->body_rules,
                                                     .owner_context = options->context};
     list_init(&server->connections.open);
     list_init(&server->connections.closed);

@@ -22,10 +22,10 @@ struct http_route {
 struct http_options { /* all pointers are borrowed */
     const struct http_route *routes;
     struct http_owner owner;
-    http_screen_fn *screen;              /* NULL: all bodies are received */
-    http_length_max_fn *find_length_max; /* NULL: limits.body_max holds for all requests */
-    void *context;                       /* of the handlers and of the functions above */
-    const char *headers;                 /* lines for every response, each with CR LF */
+    http_screen_fn *screen;            /* NULL: all bodies are received */
+    struct http_body_rules body_rules; /* all NULL: limits.body_max holds for all requests */
+    void *context;                     /* of the handlers and of the functions above */
+    const char *headers;               /* lines for every response, each with CR LF */
     struct http_limits limits;
 };
 

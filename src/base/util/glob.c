@@ -122,3 +122,16 @@ bool glob_match(struct bytes pattern, struct bytes text, bool ignore_case)
         at++;
     return at == pattern.size;
 }
+
+bool glob_ends_with_star(struct bytes pattern)
+{
+    bool is_star = false;
+    for (size_t at = 0; at < pattern.size;) {
+        is_star = pattern.data[at] == '*';
+        if (is_star)
+            at++;
+        else
+            (void)match_element(pattern, &at, 0, false);
+    }
+    return is_star;
+}

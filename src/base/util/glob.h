@@ -24,6 +24,9 @@ enum {
  * time never grows exponentially, because only the match of the last '*' is extended. */
 bool glob_match(struct bytes pattern, struct bytes text, bool ignore_case);
 
+/* Returns whether the last element is a '*'. Then each continuation of a match is a match. */
+bool glob_ends_with_star(struct bytes pattern);
+
 /* Returns whether the pattern is "*". KEYS, SCAN and similar commands then return all names, also
  * the empty one. */
 static inline bool glob_is_star(struct bytes pattern)

@@ -459,12 +459,14 @@ static uint8_t needed_key_permissions(uint32_t key_flags)
     return needed;
 }
 
-static bool permits_key(const struct acl_selector *selector, struct bytes key, uint8_t needed)
+static bool permits_key(const struct acl_selector *selector, struct bytes key, uint32_t key_flags)
 {
+    uint8_t needed = needed_key_permissions(key_flags);
     for (size_t i = 0; i < selector->keys.count; i++) {
         const struct acl_pattern *pattern = &selector->keys.at[i];
         if ((pattern->permissions & needed) == needed &&
-            glob_match(buf_bytes(&pattern->text), key, false))
+            glob_match(buf_bytes(&pattern->text), key, false) &&
+            ((key_flags & KEY_PREFIX) == 0 || glob_ends_with_star(buf_bytes(&pattern->text))))
             return true;
     }
     return false;
@@ -487,8 +489,7 @@ static int find_denied_key(const struct acl_selector *selector, const struct acl
     for (int i = 0; i < list.count && denied == 0; i++) {
         const struct command_key *key = &list.keys[i];
         bool is_checked = (key->flags & KEY_NOT_KEY) == 0 || names_resource(request->command);
-        if (is_checked && !permits_key(selector, request->argv[key->position],
-                                       needed_key_permissions(key->flags)))
+        if (is_checked && !permits_key(selector, request->argv[key->position], key->flags))
             denied = key->position;
     }
     command_key_list_fini(&list);
@@ -500,13 +501,12 @@ bool acl_selector_permits_key(const struct acl_selector *selector,
                               struct bytes key, uint32_t key_flags)
 {
     return permits_command(selector, catalogue, &(struct acl_request){.command = command}) &&
-           (selector->has_all_keys ||
-            permits_key(selector, key, needed_key_permissions(key_flags)));
+           (selector->has_all_keys || permits_key(selector, key, key_flags));
 }
 
 bool acl_selector_permits_reading(const struct acl_selector *selector, struct bytes key)
 {
-    return selector->has_all_keys || permits_key(selector, key, ACL_PERMISSION_READ);
+    return selector->has_all_keys || permits_key(selector, key, KEY_ACCESS);
 }
 
 bool acl_selector_permits_channel(const struct acl_selector *selector, struct bytes name,

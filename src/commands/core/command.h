@@ -70,6 +70,7 @@ enum command_run {
     RUN_EXTERNAL = 1 << 21, /* changes other servers, like MIGRATE */
     /* A request of a node, not of a client. It is not counted, paused or confirmed. */
     RUN_INTERNAL = 1 << 22,
+    RUN_BULK = 1 << 25, /* The last argument is a piece of a long transfer (exec/state/bulk.h). */
 };
 
 /* Properties for which other components treat a few commands specially. No component compares the
@@ -179,6 +180,7 @@ enum key_flag {
     KEY_NOT_KEY = 1 << 8,
     KEY_INCOMPLETE = 1 << 9,
     KEY_VARIABLE_FLAGS = 1 << 10,
+    KEY_PREFIX = 1 << 11, /* for call_permits_key: one pattern must cover all names that begin so */
 };
 
 enum key_begin { KEY_BEGIN_NONE = 0, KEY_BEGIN_INDEX, KEY_BEGIN_KEYWORD, KEY_BEGIN_UNKNOWN };

@@ -20,6 +20,7 @@ struct service {
     bool has_pure_reads;
     /* What an action may do with other keys (commands/service/operation.h); each ends with NULL. */
     const struct service_operation *const *queries, *const *orders;
+    const char *definitions_full_error; /* for DEFINITIONS_SIZE_MAX; NULL: it has no definitions */
     /* Returns the key that an action without a key spec locks when it is a step of a
      * transaction. */
     struct bytes (*find_subject)(const struct command *action, const struct bytes *argv, int argc);

@@ -3,6 +3,7 @@
 #include "base/codec/fields.h"
 #include "commands/dynamo/operations.h"
 #include "commands/dynamo/page.h"
+#include "commands/service/definition_changes.h"
 
 /* A step locks so many items, and clients that need one of them wait for it. */
 enum { STEP_ITEMS_MAX = 256 };
@@ -96,7 +97,7 @@ static void mark_finished(struct step *step, struct table_index *index)
         index->is_filling = false;
         changes_put_table(&changes, step->table);
     }
-    dynamo_define(&step->r, &changes);
+    service_define(step->r.c, &changes);
     buf_free(&key);
 }
 

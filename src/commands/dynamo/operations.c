@@ -4,12 +4,12 @@
  *   store  := cause:u8 expire_ms:le64 value
  *   index  := index:le32
  *   range  := index:le32 rows_max:le32 is_reverse:u8 from:text to:text
- *   define := (dropped_index:le32 name:text data:text)*       either the index or the name is set
  */
 #include "commands/dynamo/operations.h"
 
 #include "base/codec/fields.h"
 #include "commands/dynamo/records.h"
+#include "commands/service/definition_changes.h"
 #include "commands/service/indexes.h"
 #include "data/table/terms.h"
 
@@ -217,39 +217,9 @@ bool dynamo_read_range_in_all_shards(struct dynamo_request *r, const struct inde
 
 /* ---- definitions ---- */
 
-static void define(struct call *c, struct bytes key, struct bytes data, struct buf *answer)
-{
-    (void)key;
-    (void)answer;
-    for (struct fields fields = fields_of(data); fields.rest.size > 0 && !has_ended(c);) {
-        uint32_t dropped_index = read_u32(&fields);
-        struct bytes name = read_sized(&fields), definition = read_sized(&fields);
-        if (fields.is_short)
-            call_error_and_fail_task(c, "ERR syntax error");
-        else if (dropped_index != 0)
-            service_drop_index(c, dropped_index);
-        else if (definition.size == 0)
-            service_delete_definition(c, name);
-        else if (!service_has_room_for_definition(c, name, definition.size))
-            call_error_and_fail_task(c, "DYNAMO LimitExceededException The definitions and tags of "
-                                        "all tables together would exceed 16 MiB");
-        else if (!service_put_definition(c, name, definition))
-            return;
-    }
-}
-
-const struct service_operation dynamo_define_order = {"define", define};
-
 void changes_put(struct buf *changes, struct definition_name name, struct bytes data)
 {
     changes_put_named(changes, definition_bytes(&name), data);
-}
-
-void changes_put_named(struct buf *changes, struct bytes name, struct bytes data)
-{
-    put_u32(changes, 0);
-    put_sized(changes, name);
-    put_sized(changes, data);
 }
 
 void changes_put_table(struct buf *changes, const struct dynamo_table *table)
@@ -258,30 +228,4 @@ void changes_put_table(struct buf *changes, const struct dynamo_table *table)
     table_encode(table, &data);
     changes_put(changes, definition_of_id(DEFINITION_TABLE, table_id(table)), buf_bytes(&data));
     buf_free(&data);
-}
-
-void changes_put_version(struct buf *changes, uint64_t version)
-{
-    uint8_t data[sizeof(version)];
-    put_le64(data, version);
-    changes_put(changes, definition_of_id(DEFINITION_VERSION, 0), bytes_of(data, sizeof(data)));
-}
-
-void changes_drop_index(struct buf *changes, uint32_t index)
-{
-    put_u32(changes, index);
-    put_sized(changes, (struct bytes){0});
-    put_sized(changes, (struct bytes){0});
-}
-
-void dynamo_define(struct dynamo_request *r, struct buf *changes)
-{
-    const struct definitions definitions = service_definitions(r->c);
-    changes_put_version(changes, definitions_version(&definitions) + 1);
-    if (!definitions_may_differ(&definitions))
-        service_order_all_shards(r->c, &dynamo_define_order, buf_bytes(changes));
-    else if (!r->c->has_failed)
-        call_error(r->c,
-                   "DYNAMO ServiceUnavailable The tables are being compared after a recovery");
-    buf_free(changes);
 }

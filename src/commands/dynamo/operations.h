@@ -7,7 +7,7 @@
 
 /* For the row of the service; each ends with NULL. */
 extern const struct service_operation dynamo_get_query, dynamo_range_query;
-extern const struct service_operation dynamo_store_order, dynamo_index_order, dynamo_define_order;
+extern const struct service_operation dynamo_store_order, dynamo_index_order;
 
 /* ---- keys ---- */
 
@@ -43,14 +43,8 @@ MUST_USE bool dynamo_read_range_in_all_shards(struct dynamo_request *r,
 
 /* ---- definitions ----
  *
- * These functions append to a list of changes, which dynamo_define makes in all shards. */
+ * These functions append to a list of changes for service_define. */
 
 /* Empty data delete the definition. */
 void changes_put(struct buf *changes, struct definition_name name, struct bytes data);
-void changes_put_named(struct buf *changes, struct bytes name, struct bytes data);
 void changes_put_table(struct buf *changes, const struct dynamo_table *table);
-void changes_put_version(struct buf *changes, uint64_t version); /* as dynamo_define does */
-void changes_drop_index(struct buf *changes, uint32_t index);
-
-/* Frees the list. After a recovery, it may reply an error instead (reconcile.h). */
-void dynamo_define(struct dynamo_request *r, struct buf *changes);

@@ -4,14 +4,15 @@
 #include "commands/dynamo/operations.h"
 #include "commands/dynamo/reconcile.h"
 #include "commands/dynamo/records.h"
+#include "commands/service/definition_changes.h"
 #include "commands/service/step.h"
 
 static const struct service_operation *const queries[] = {
-    &dynamo_get_query,         &dynamo_range_query,   &dynamo_version_query,
-    &dynamo_definitions_query, &dynamo_records_query, NULL};
+    &dynamo_get_query,          &dynamo_range_query,   &service_version_query,
+    &service_definitions_query, &dynamo_records_query, NULL};
 
 static const struct service_operation *const orders[] = {
-    &dynamo_store_order,  &dynamo_index_order, &dynamo_define_order,    &dynamo_finish_order,
+    &dynamo_store_order,  &dynamo_index_order, &service_define_order,   &dynamo_finish_order,
     &dynamo_expire_order, &dynamo_count_order, &dynamo_reconcile_order, NULL};
 
 static struct bytes find_subject(const struct command *action, const struct bytes *argv, int argc)
@@ -36,6 +37,8 @@ const struct service dynamo_service = {
     .has_pure_reads = true, /* Reads find no tokens, and no records that have expired. */
     .queries = queries,
     .orders = orders,
+    .definitions_full_error = "DYNAMO LimitExceededException The definitions and tags of all "
+                              "tables together would exceed 16 MiB",
     .find_subject = find_subject,
     .may_differ_in_retry = may_differ_in_retry,
     SERVICE_COMMANDS("dynamo", dynamo_service, RUN_MAKES_ROOM),

@@ -11,6 +11,7 @@
 #include "commands/dynamo/shape.h"
 #include "commands/dynamo/streams.h"
 #include "commands/dynamo/tags.h"
+#include "commands/service/definition_changes.h"
 #include "commands/service/indexes.h"
 
 enum { TABLES_MAX = 2500 };
@@ -88,7 +89,7 @@ static void define_new_table(const struct schema *schema, struct bytes tags)
     changes_put(&changes, definition_of_name(schema->table->name), bytes_of(id, sizeof(id)));
     changes_put(&changes, definition_of_id(DEFINITION_TAGS, table_id(schema->table)), tags);
     put_table_count(&changes, count_tables(schema->r) + 1);
-    dynamo_define(schema->r, &changes);
+    service_define(schema->r->c, &changes);
 }
 
 bool dynamo_create_table(struct dynamo_request *r)
@@ -303,7 +304,7 @@ bool dynamo_update_table(struct dynamo_request *r)
         if (update.deleted_index != 0)
             drop_index(table, table_find_index_by_id(table, update.deleted_index), &changes);
         schema_put_changes(&update.schema, &changes);
-        dynamo_define(r, &changes);
+        service_define(r->c, &changes);
     }
     schema_free(&update.schema);
     return is_updated;
@@ -334,7 +335,7 @@ bool dynamo_delete_table(struct dynamo_request *r)
     put_table_count(&changes, count_tables(r) - 1);
     changes_put(&changes, definition_of_name(table->name), (struct bytes){0});
     changes_put(&changes, definition_of_id(DEFINITION_TAGS, table_id(table)), (struct bytes){0});
-    dynamo_define(r, &changes);
+    service_define(r->c, &changes);
     return true;
 }
 
@@ -367,7 +368,7 @@ bool dynamo_update_time_to_live(struct dynamo_request *r)
         drop_index(schema.table, index, &changes);
     }
     schema_put_changes(&schema, &changes);
-    dynamo_define(r, &changes);
+    service_define(r->c, &changes);
     response_open(&r->out, "TimeToLiveSpecification", '{');
     response_text(&r->out, "AttributeName", name);
     response_boolean(&r->out, "Enabled", is_enabled);

@@ -7,6 +7,7 @@
 #include "commands/dynamo/operations.h"
 #include "commands/dynamo/response.h"
 #include "commands/dynamo/shape.h"
+#include "commands/service/definition_changes.h"
 #include "commands/service/indexes.h"
 
 enum { TAGS_MAX = 50, TAGS_SIZE_MAX = 10 * 1024 };
@@ -105,7 +106,7 @@ static void store_tags(struct dynamo_request *r, uint32_t id, struct bytes tags)
 {
     struct buf changes = {0};
     changes_put(&changes, definition_of_id(DEFINITION_TAGS, id), tags);
-    dynamo_define(r, &changes);
+    service_define(r->c, &changes);
 }
 
 bool dynamo_tag_resource(struct dynamo_request *r)

@@ -20,6 +20,12 @@ bool service_read_index(struct call *c, const struct index_range *range, struct 
     return c->env->read_index(c, range, rows, is_complete);
 }
 
+uint16_t service_first_slot(const struct call *c)
+{
+    const struct object_cache *cache = c->shard.cache;
+    return slot_spreads_services(cache->slot_rules) ? cache->first_slot : 0;
+}
+
 uint16_t service_last_slot(const struct call *c)
 {
     const struct object_cache *cache = c->shard.cache;
@@ -50,4 +56,15 @@ void service_load_keys(struct call *c, const struct bytes *keys, size_t count)
         return;
     call_clear_lookups(c);
     c->env->load_keys(c, keys, count);
+}
+
+void service_release_key(struct call *c, struct bytes key)
+{
+    struct object_cache *cache = c->shard.cache;
+    struct keyspace *keyspace = c->shard.keyspace;
+    call_clear_lookups(c);
+    if (!c->is_aborted)
+        (void)cache_drop_key(
+            cache, keyspace,
+            cache_key_order(cache, keyspace_slot_of_key(cache, keyspace, key), key), key);
 }

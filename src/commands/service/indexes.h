@@ -42,10 +42,15 @@ void service_index_key(struct call *c, struct bytes key, uint32_t index);
 MUST_USE bool service_read_index(struct call *c, const struct index_range *range, struct buf *rows,
                                  bool *is_complete);
 
-/* Returns the last slot of the call's shard. */
+/* These functions return the slots of the call's shard. */
+uint16_t service_first_slot(const struct call *c);
 uint16_t service_last_slot(const struct call *c);
 
 /* Loads those of the keys that are cold and in this shard, in parallel. This only saves time.
  * Objects that the call has found are invalid afterwards, and other requests may run meanwhile, as
  * in service_read_index. */
 void service_load_keys(struct call *c, const struct bytes *keys, size_t count);
+
+/* Removes a transient key (struct service_keys) from memory after the call has read it. Objects
+ * that the call has found are invalid afterwards. */
+void service_release_key(struct call *c, struct bytes key);

@@ -79,6 +79,12 @@ void service_step_init(struct service_step *step, struct bytes subject, bool per
                        struct bytes answers);
 void service_step_fini(struct service_step *step);
 
+/* Returns whether a query of the action has no answer yet. */
+static inline bool service_has_queries(const struct call *c)
+{
+    return c->step != NULL && c->step->query_count > 0;
+}
+
 /* Returns the bytes of the orders that the action has collected. */
 static inline size_t service_pending_size(const struct call *c)
 {

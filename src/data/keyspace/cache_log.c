@@ -16,6 +16,7 @@
 #include "data/keyspace/head_row.h"
 #include "data/keyspace/unapplied_order.h"
 #include "data/keyspace/watch.h"
+#include "data/registry/services.h"
 #include "data/registry/types.h"
 
 enum {
@@ -357,6 +358,17 @@ static size_t choose_release_count(const struct object_cache *cache)
     return is_large ? RELEASED_AT_ONCE : SIZE_MAX;
 }
 
+static bool leaves_memory_when_applied(const struct object_cache *cache,
+                                       const struct cache_slot *slot)
+{
+    const struct object *object = slot->object;
+    if (keyspace_is_of_service(slot->keyspace->database) &&
+        service_is_key_transient(slot->keyspace->database, object_key(object)))
+        return object->state == OBJECT_LOADED && object->pins == 0;
+    return cache->drops_applied_strings && object->type == TYPE_STRING &&
+           object->encoding != ENCODING_RAW && object->pins == 0;
+}
+
 /* Drops the tombstones of deleted keys. */
 void cache_release_applied_changes(struct object_cache *cache)
 {
@@ -374,8 +386,7 @@ void cache_release_applied_changes(struct object_cache *cache)
         cache_leave_ring(slot);
         if (slot->object->state == OBJECT_ABSENT)
             cache_object_drop(cache, slot->keyspace, slot->object);
-        else if (cache->drops_applied_strings && slot->object->type == TYPE_STRING &&
-                 slot->object->encoding != ENCODING_RAW && slot->object->pins == 0)
+        else if (leaves_memory_when_applied(cache, slot))
             cache_page_out_object(cache, slot->keyspace, slot->object);
     }
     shrink_ring(cache);

@@ -17,4 +17,4 @@ static uint16_t slot_of_subject(struct bytes subject)
     return subject.size == 0 || subject.data[0] == ':' ? 0 : crc16(subject) % SLOT_COUNT;
 }
 
-const struct service_keys queue_keys = {subject_of_key, slot_of_subject, NULL};
+const struct service_keys queue_keys = {subject_of_key, slot_of_subject, NULL, NULL};

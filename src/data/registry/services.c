@@ -26,6 +26,12 @@ uint16_t service_slot_of_key(const struct slot_rules *rules, int keyspace, struc
     return slot_spreads_services(rules) ? keys->slot_of_subject(keys->subject_of_key(key)) : 0;
 }
 
+bool service_is_key_transient(int keyspace, struct bytes key)
+{
+    const struct service_keys *keys = keys_of(keyspace);
+    return keys->is_transient != NULL && keys->is_transient(key);
+}
+
 index_rows_fn *service_index_rows(int keyspace)
 {
     return keyspace_is_of_service(keyspace) ? keys_of(keyspace)->index_rows : NULL;

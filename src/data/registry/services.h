@@ -11,5 +11,7 @@ struct bytes service_subject_of_key(int keyspace, struct bytes key);
 /* Returns 0 for all keys unless the rules spread the services. */
 uint16_t service_slot_of_key(const struct slot_rules *rules, int keyspace, struct bytes key);
 
+bool service_is_key_transient(int keyspace, struct bytes key);
+
 /* Returns NULL if the keyspace has no indexes. It may also be a database, or that of the tokens. */
 index_rows_fn *service_index_rows(int keyspace);

@@ -29,10 +29,14 @@ struct string_raw *string_raw_new(struct bytes value, size_t capacity)
     return raw;
 }
 
+/* calloc replaces the pages of a large block. If they are all written afterwards, as by a load,
+ * their faults take much longer than writing the zeros. */
 struct string_raw *string_raw_new_zeros(size_t size)
 {
-    struct string_raw *raw = string_raw_new(bytes_of(NULL, 0), size);
-    raw->size = (uint32_t)size;
+    struct string_raw *raw = string_raw_new_head(size);
+    raw->capacity = (uint32_t)(size > 0 ? size : 1);
+    raw->data = size <= LARGE_GAP_SIZE ? memset(mem_alloc(raw->capacity), 0, raw->capacity)
+                                       : mem_zero(raw->capacity);
     return raw;
 }
 

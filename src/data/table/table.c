@@ -274,9 +274,3 @@ uint32_t definitions_find_table_id(const struct definitions *definitions, struct
                ? get_be32(id.data)
                : 0;
 }
-
-uint64_t definitions_version(const struct definitions *definitions)
-{
-    struct bytes version = definitions_find_by_id(definitions, DEFINITION_VERSION, 0);
-    return version.size == sizeof(uint64_t) ? get_le64(version.data) : 0;
-}

@@ -119,7 +119,6 @@ enum definition_kind {
     DEFINITION_STREAM = 's',  /* streams.h */
     DEFINITION_LAST_ID = 'i', /* by the id 0: the highest id that was used, as be32 */
     DEFINITION_COUNT = 'c',   /* by the id 0: the number of tables that have a name, as be32 */
-    DEFINITION_VERSION = 'v', /* by the id 0: the number of all changes so far, as le64 */
 };
 
 struct definition_name {
@@ -139,4 +138,3 @@ static inline struct bytes definition_bytes(const struct definition_name *name)
 struct bytes definitions_find_by_id(const struct definitions *definitions,
                                     enum definition_kind kind, uint32_t id);
 uint32_t definitions_find_table_id(const struct definitions *definitions, struct bytes table);
-uint64_t definitions_version(const struct definitions *definitions);

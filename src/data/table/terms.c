@@ -235,4 +235,4 @@ uint16_t table_slot_of_key(struct bytes key)
                                                   : get_be16(key.data + TABLE_ID_SIZE) % SLOT_COUNT;
 }
 
-const struct service_keys table_keys = {subject_of_key, table_slot_of_key, add_rows_of_key};
+const struct service_keys table_keys = {subject_of_key, table_slot_of_key, add_rows_of_key, NULL};

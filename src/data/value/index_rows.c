@@ -2,6 +2,7 @@
 
 #include "base/codec/row_key.h"
 #include "base/codec/rows.h"
+#include "base/util/endian.h"
 
 void index_rows_begin(struct index_rows *rows, uint32_t ksid, uint16_t slot)
 {
@@ -34,4 +35,13 @@ void index_rows_fini(struct index_rows *rows)
 {
     buf_free(&rows->puts);
     buf_free(&rows->row_key);
+}
+
+uint64_t definitions_version(const struct definitions *definitions)
+{
+    struct bytes version;
+    return definitions->find(definitions, DEFINITIONS_VERSION, &version) &&
+                   version.size == sizeof(uint64_t)
+               ? get_le64(version.data)
+               : 0;
 }

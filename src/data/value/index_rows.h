@@ -29,6 +29,11 @@ static inline bool definitions_may_differ(const struct definitions *definitions)
     return definitions->find(definitions, DEFINITIONS_MAY_DIFFER, &data);
 }
 
+/* The name of the definition that counts all changes of the definitions so far, as le64. */
+#define DEFINITIONS_VERSION BYTES_LITERAL("v")
+
+uint64_t definitions_version(const struct definitions *definitions); /* 0: there was no change */
+
 /* Collects the rows of one key. All zero is valid. A service only adds rows. */
 struct index_rows {
     uint32_t ksid;

@@ -65,4 +65,6 @@ struct service_keys {
     struct bytes (*subject_of_key)(struct bytes key);
     uint16_t (*slot_of_subject)(struct bytes subject);
     index_rows_fn *index_rows; /* NULL: the service has no indexes */
+    /* Returns whether the key leaves memory when its change is applied. NULL: no key does. */
+    bool (*is_transient)(struct bytes key);
 };

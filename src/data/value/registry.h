@@ -65,7 +65,10 @@
     COMMANDS(json_commands)                                                                        \
                                                                                                    \
     GROUP(GROUP_DYNAMO, "dynamo", ACL_DYNAMO, "dynamo")                                            \
-    COMMANDS(dynamo_commands)
+    COMMANDS(dynamo_commands)                                                                      \
+                                                                                                   \
+    GROUP(GROUP_S3, "s3", ACL_S3, "s3")                                                            \
+    COMMANDS(s3_commands)
 
 /* MODULE(name, version, group)
  *     Redis has the commands of this GROUP in a module. MODULE LIST, HELLO and INFO name it, with
@@ -80,7 +83,8 @@
  *     struct service_keys (keyspaces.h), and `service` its struct service. */
 #define DATA_SERVICES(SERVICE)                                                                     \
     SERVICE(KEYSPACE_QUEUES, queue_keys, sqs_service)                                              \
-    SERVICE(KEYSPACE_TABLES, table_keys, dynamo_service)
+    SERVICE(KEYSPACE_TABLES, table_keys, dynamo_service)                                           \
+    SERVICE(KEYSPACE_BUCKETS, bucket_keys, s3_service)
 
 /* SETTING(type, field)
  *     A field of struct config that commands read. It becomes a field of struct call_limits. */
@@ -106,7 +110,13 @@
     COUNTER(COUNTER_ITEMS_DELETED, "dynamo_items_deleted",                                         \
             "Items of tables that this leader has deleted for clients.")                           \
     COUNTER(COUNTER_ITEMS_EXPIRED, "dynamo_items_expired",                                         \
-            "Items of tables that this leader has deleted after their time to live.")
+            "Items of tables that this leader has deleted after their time to live.")              \
+    COUNTER(COUNTER_OBJECTS_WRITTEN, "s3_objects_written",                                         \
+            "Objects that this leader has added or replaced, without retries.")                    \
+    COUNTER(COUNTER_OBJECTS_DELETED, "s3_objects_deleted",                                         \
+            "Objects that this leader has deleted.")                                               \
+    COUNTER(COUNTER_PIECES_FREED, "s3_pieces_freed",                                               \
+            "Pieces of up to 1 MiB of former objects and uploads that this leader has deleted.")
 /* clang-format on */
 
 /* An argument of DATA_SERVICES and DATA_COUNTERS, for the constants of an enum. */

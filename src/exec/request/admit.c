@@ -391,6 +391,9 @@ static inline struct admission admit_if_writable(struct exec_shard *es, struct r
         return refuse_write(es, request, error);
     if (request->wait.large.is_read)
         return large_requests_delay_read(es->exec, request) ? admit_to_queue(es) : admit_to_run(es);
+    if ((request->command->runs & RUN_BULK) != 0 && !is_backlog_full(es, request) &&
+        !bulk_admit(es, request))
+        return admit_to_queue(es);
     bool must_wait = is_backlog_full(es, request) ||
                      (es->exec->shard_count > 1 && es->exec->refusal.error == NULL &&
                       large_requests_delay_request(es->exec, request));

@@ -10,6 +10,7 @@
 #include "data/keyspace/cache.h"
 #include "exec/state/activity.h"
 #include "exec/state/block.h"
+#include "exec/state/bulk.h"
 #include "exec/state/change_stream.h"
 #include "exec/state/counters.h"
 #include "exec/state/effects.h"
@@ -62,6 +63,7 @@ struct exec_shard {
     struct effects effects;
     struct event_queue events;
     struct large_entry large;
+    struct bulk_writes bulk;
     struct shard_change_stream change_stream;
     struct shard_unfinished unfinished;
     struct remote_shard remote;

@@ -4,7 +4,7 @@
 
 #include "fsm/store/store.h"
 
-enum { STORE_FORMAT = 22 }; /* of all rows, also in log entries and backups */
+enum { STORE_FORMAT = 23 }; /* of all rows, also in log entries and backups */
 
 /* Like struct store_meta, but owns its bytes. A zeroed struct is valid: index 0, and no
  * members. */

@@ -2,7 +2,7 @@
  * The first start writes it before any other file, and every start checks it. A node that joins a
  * cluster writes the file a second time when it is accepted, and has no data before that.
  *
- *   DIR/quoin.id := "quoin-id 18\n" (NAME " " HEX16 "\n"){8}
+ *   DIR/quoin.id := "quoin-id 19\n" (NAME " " HEX16 "\n"){8}
  *                   "slots " rules "\n" "members " HEX* "\n" "sum " HEX16 "\n"
  *   NAME         := required | used | store | cluster | seed | node | shards | log
  *   log          := 1 once the write-ahead log exists
@@ -26,7 +26,7 @@
 
 /* It rises with the format of any file in the directory, so that a program refuses the directory
  * before it opens, and thereby changes, another file. */
-enum { IDENTITY_FORMAT = 18 };
+enum { IDENTITY_FORMAT = 19 };
 
 #define IDENTITY_FILE "quoin.id"
 

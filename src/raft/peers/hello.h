@@ -10,7 +10,7 @@
 enum {
     /* The format of all that nodes send to each other (UPGRADES.md). A greeting begins with the
        same fields in each protocol, so that a refusal can name the node and both numbers. */
-    HELLO_PROTOCOL = 29,
+    HELLO_PROTOCOL = 30,
     HELLO_NONCE_SIZE = 32,
     HELLO_SIZE = 112,
     HELLO_VIEW_SIZE_MAX = 16 + MEMBERS_SIZE_MAX,

@@ -6,6 +6,7 @@
 #include "base/util/mem.h"
 #include "server/aws/internal.h"
 #include "server/aws/routing.h"
+#include "server/gateway/port.h"
 #include "server/resp/tls_settings.h"
 #include "server/server.h"
 #include "server/session/session.h"
@@ -53,14 +54,25 @@ static size_t find_body_max(const struct aws_service *const *services)
 }
 
 /* The signature is not parsed yet. If it names another service, aws_route checks that one later. */
-static size_t find_length_max(void *context, const struct http_request *head)
+static const struct aws_service *guess_service(const struct aws *aws,
+                                               const struct http_request *head)
 {
-    const struct aws *aws = context;
     struct buf error = {0};
     size_t index;
     (void)!aws_route(aws->services, head, (struct bytes){0}, &index, &error);
     buf_free(&error);
-    return aws->services[index]->body_max;
+    return aws->services[index];
+}
+
+static size_t find_length_max(void *context, const struct http_request *head)
+{
+    return guess_service(context, head)->body_max;
+}
+
+static bool streams_body(void *context, const struct http_request *head)
+{
+    const struct aws_exchange_functions *exchanges = guess_service(context, head)->exchanges;
+    return exchanges != NULL && exchanges->streams_body(head);
 }
 
 static bool open_server(struct aws *aws, struct buf *error)
@@ -76,7 +88,7 @@ static bool open_server(struct aws *aws, struct buf *error)
         .routes = routes,
         .owner = aws_connection_functions,
         .screen = aws_screen_request,
-        .find_length_max = find_length_max,
+        .body_rules = {find_length_max, streams_body},
         .context = aws,
         .headers = "",
         .limits = {.connections_max = SIZE_MAX, /* The owner applies maxclients. */
@@ -96,17 +108,19 @@ static struct bytes find_name(const struct server *server, struct bytes declared
     return name.size > 0 ? name : declared;
 }
 
-static struct bytes *find_command_names(const struct server *server,
-                                        const struct aws_service *const *services)
+static void open_services(struct aws *aws, const struct gateway_context *context)
 {
     size_t count = 0;
-    while (services[count] != NULL)
+    while (aws->services[count] != NULL)
         count++;
     ASSERT(count > 0);
-    struct bytes *names = mem_alloc(count * sizeof(*names));
-    for (size_t i = 0; i < count; i++)
-        names[i] = find_name(server, bytes_of_string(services[i]->command));
-    return names;
+    aws->opened = mem_zero(count * sizeof(*aws->opened));
+    for (size_t i = 0; i < count; i++) {
+        const struct aws_service *service = aws->services[i];
+        aws->opened[i].command = find_name(aws->server, bytes_of_string(service->command));
+        if (service->exchanges != NULL)
+            aws->opened[i].shared = service->exchanges->open(context);
+    }
 }
 
 void aws_close(struct http_port *port)
@@ -116,25 +130,30 @@ void aws_close(struct http_port *port)
     aws_verifier_free(aws->verifier);
     aws_document_free(&aws->document);
     buf_free(&aws->token_source);
-    mem_free(aws->command_names);
+    for (size_t i = 0; aws->services[i] != NULL; i++) {
+        if (aws->services[i]->exchanges != NULL)
+            aws->services[i]->exchanges->close(aws->opened[i].shared);
+    }
+    mem_free(aws->opened);
     mem_free(aws);
 }
 
-struct http_port *aws_open(const struct aws_service *const *services, const struct config *config,
-                           struct log *log, struct server *server, struct buf *error)
+struct http_port *aws_open(const struct aws_service *const *services,
+                           const struct gateway_context *context, struct buf *error)
 {
     /* Any client can compute this seed from the id of a request, so nothing else may use it. */
     uint64_t seed;
     random_fill(&seed, sizeof(seed));
     struct aws *aws = mem_alloc(sizeof(*aws));
-    *aws = (struct aws){.config = config,
-                        .port = {.kind = &aws_port_kind, .config = config, .log = log},
-                        .server = server,
-                        .services = services,
-                        .once_name = find_name(server, BYTES_LITERAL("once")),
-                        .command_names = find_command_names(server, services),
-                        .prng = prng_init(seed),
-                        .verifier = aws_verifier_new()};
+    *aws = (struct aws){
+        .config = context->config,
+        .port = {.kind = &aws_port_kind, .config = context->config, .log = context->log},
+        .server = context->server,
+        .services = services,
+        .once_name = find_name(context->server, BYTES_LITERAL("once")),
+        .prng = prng_init(seed),
+        .verifier = aws_verifier_new()};
+    open_services(aws, context);
     struct buf why = {0};
     if (open_server(aws, &why))
         return &aws->port;

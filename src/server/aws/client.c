@@ -18,6 +18,11 @@ static const struct aws_service *service_of(const struct aws_client *client)
     return client->aws->services[client->service_index];
 }
 
+static const struct opened_service *opened_of(const struct aws_client *client)
+{
+    return &client->aws->opened[client->service_index];
+}
+
 static void free_if_ended(struct aws_client *client)
 {
     if (client->connection != NULL || client->gateway_session != NULL)
@@ -57,36 +62,49 @@ static void respond(struct aws_client *client, struct bytes reply)
     struct aws_response response;
     format_request_id(&client->aws->prng, recipient.request_id);
     aws_encode(service_of(client), &recipient, reply, &response);
-    client->request = NULL;
-    aws_call_clear(&client->call);
+    aws_client_end_request(client);
     http_respond(client->connection,
                  (struct http_response){response.status, response.type, response.headers},
                  &response.body);
 }
 
+bool aws_client_is_verified(const struct aws_client *client)
+{
+    return client->verified_s != 0;
+}
+
+void aws_client_end_request(struct aws_client *client)
+{
+    client->request = NULL;
+    client->exchange = NULL;
+    aws_call_clear(&client->call);
+}
+
 /* ---- requests ---- */
 
-static void submit_request(struct aws_client *client)
+void aws_client_submit(struct aws_client *client, size_t size)
 {
     const struct http_request *request = client->request;
-    gateway_session_submit(client->gateway_session,
-                           &client->aws->command_names[client->service_index],
-                           request->query.size + request->body.size + request->path.size);
+    aws_call_clear(&client->call);
+    gateway_session_submit(client->gateway_session, &opened_of(client)->command,
+                           request->query.size + request->body.size + request->path.size + size);
 }
 
 static void handle_reply(void *owner, struct bytes reply)
 {
     struct aws_client *client = owner;
     const struct aws_service *service = service_of(client);
+    if (client->exchange != NULL) {
+        service->exchanges->handle_reply(client->exchange, reply);
+        return;
+    }
     buf_clear(&client->correction);
     if (service->find_correction != NULL && client->correction_count++ < CORRECTIONS_MAX)
         buf_append(&client->correction, service->find_correction(reply));
-    if (client->correction.size == 0) {
+    if (client->correction.size == 0)
         respond(client, reply);
-        return;
-    }
-    aws_call_clear(&client->call);
-    submit_request(client);
+    else
+        aws_client_submit(client, 0);
 }
 
 static struct bytes sender_of(struct bytes key_id)
@@ -110,7 +128,7 @@ static void compute_token(struct aws_client *client, struct bytes invocation)
     const struct bytes *argv = aws_call_argv(&client->call);
     uint64_t hash = 0;
     uint8_t digest[HMAC_SIZE];
-    for (int i = 0; i < aws_call_argc(&client->call); i++) {
+    for (int i = 0; i < aws_call_argc(&client->call) - client->call.varying_count; i++) {
         if (argv[i].data != (const uint8_t *)client->token &&
             argv[i].data != client->call.varying_argument)
             hash = hash_bytes(argv[i], hash + 1);
@@ -132,14 +150,19 @@ static bool decode_request(struct aws_client *client)
     struct bytes invocation = find_invocation_id(request);
     struct aws_additions additions = {
         .once = aws->once_name,
-        .command = aws->command_names[client->service_index],
+        .command = opened_of(client)->command,
         .sender = sender_of(client->signature.key_id),
         .trace_header = http_request_header(request, "x-amzn-trace-id"),
         .exec = server_sessions(aws->server)->exec,
         .correction = buf_bytes(&client->correction),
+        .signature = client->verified_s != 0 ? &client->signature : NULL,
+        .signing_key = &client->signing_key,
         .token = bytes_of(client->token, invocation.size > 0 ? AWS_TOKEN_SIZE : 0)};
-    if (!service_of(client)->decode(&client->call, request, &additions, &aws->document,
-                                    &client->call_error))
+    const struct aws_service *service = service_of(client);
+    if (client->exchange != NULL ? !service->exchanges->decode(client->exchange, &client->call,
+                                                               &additions, &client->call_error)
+                                 : !service->decode(&client->call, request, &additions,
+                                                    &aws->document, &client->call_error))
         return false;
     if (invocation.size > 0 && client->call.takes_token)
         compute_token(client, invocation);
@@ -163,6 +186,19 @@ static void handle_hangup(void *state)
         http_watch_timeout(client->connection, SLOW_REQUEST_US, cancel_request, client);
 }
 
+/* Returns false if the request has its response. */
+static bool begin_exchange(struct aws_client *client,
+                           const struct aws_exchange_functions *functions)
+{
+    struct aws_exchange_start start = {.client = client,
+                                       .connection = client->connection,
+                                       .request = client->request,
+                                       .shared = opened_of(client)->shared};
+    format_request_id(&client->aws->prng, start.request_id);
+    client->exchange = functions->begin(&start);
+    return !functions->answer_without_login(client->exchange);
+}
+
 void aws_handle_request(void *context, struct http_connection *connection,
                         const struct http_request *request)
 {
@@ -171,6 +207,7 @@ void aws_handle_request(void *context, struct http_connection *connection,
     client->request = request;
     client->has_hung_up = false;
     client->correction_count = 0;
+    client->verified_s = 0;
     buf_clear(&client->signature_error);
     buf_clear(&client->call_error);
     bool is_signed = aws_signature_parse(&client->signature, request, &client->signature_error);
@@ -178,7 +215,10 @@ void aws_handle_request(void *context, struct http_connection *connection,
     bool is_routed = aws_route(aws->services, request, client->signature.service,
                                &client->service_index, &client->call_error);
     ASSERT(is_routed == (client->call_error.size == 0));
-    submit_request(client);
+    const struct aws_exchange_functions *exchanges = service_of(client)->exchanges;
+    if (exchanges != NULL && !begin_exchange(client, exchanges))
+        return;
+    aws_client_submit(client, 0);
     http_watch_hangup(connection, handle_hangup, client);
 }
 
@@ -214,11 +254,14 @@ static void end_session(void *owner)
         free_if_ended(client);
         return;
     }
+    const struct bytes error =
+        BYTES_LITERAL("-AWS ServiceUnavailable The session was closed, for example because "
+                      "this node stops. The request may have taken effect.\r\n");
     http_evict(client->connection); /* Without a request, this may free the client. */
-    if (has_request)
-        respond(client,
-                BYTES_LITERAL("-AWS ServiceUnavailable The session was closed, for example because "
-                              "this node stops. The request may have taken effect.\r\n"));
+    if (has_request && client->exchange != NULL)
+        service_of(client)->exchanges->abort(client->exchange, error);
+    else if (has_request)
+        respond(client, error);
 }
 
 /* ---- the connection ---- */

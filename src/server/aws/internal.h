@@ -3,7 +3,7 @@
 
 #include "base/util/prng.h"
 #include "server/aws/aws.h"
-#include "server/aws/service.h"
+#include "server/aws/exchange.h"
 #include "server/aws/signature.h"
 
 struct session;
@@ -13,13 +13,18 @@ enum {
     AWS_TOKEN_SIZE = 32, /* hexadecimal digits */
 };
 
+struct opened_service {
+    struct bytes command; /* its name after rename-command */
+    void *shared;         /* of aws_exchange_functions.open */
+};
+
 struct aws {
     const struct config *config;
     struct server *server;
     struct http_port port;
     const struct aws_service *const *services; /* NULL ends the array */
-    /* The names of commands after rename-command: of ONCE, and one for each service. */
-    struct bytes once_name, *command_names;
+    struct opened_service *opened;             /* one for each service */
+    struct bytes once_name;                    /* after rename-command */
     struct prng prng;
     struct aws_verifier *verifier;
     struct aws_document document;
@@ -36,7 +41,9 @@ struct aws_client {
     /* The current request. */
     const struct http_request *request; /* NULL: there is none */
     size_t service_index;
+    void *exchange; /* NULL: the service has none */
     struct aws_signature signature;
+    int64_t verified_s; /* when the signature was first found valid, since 1970; 0: not yet */
     struct aws_call call;
     bool has_hung_up;
     int correction_count;

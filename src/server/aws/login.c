@@ -1,11 +1,13 @@
 /* Decides as which user a request is executed. This is done for each request, so a deleted key and
  * a disabled user lose their access at once. */
+#include "base/os/clock.h"
 #include "exec/state/settings.h"
 #include "server/access/access_keys.h"
 #include "server/access/denials.h"
 #include "server/access/protected_mode.h"
 #include "server/aws/errors.h"
 #include "server/aws/internal.h"
+#include "server/aws/routing.h"
 #include "server/request/requests.h"
 #include "server/server.h"
 
@@ -46,22 +48,48 @@ static const char *refuse_browsers(const struct config *config, const struct htt
     return NULL;
 }
 
+static bool verify(const struct aws *aws, size_t service_index, struct aws_verification what,
+                   struct buf *error)
+{
+    const struct aws_exchange_functions *exchanges = aws->services[service_index]->exchanges;
+    what.is_before_body = exchanges != NULL;
+    if (exchanges == NULL || !what.signature->is_version_2)
+        return aws_verify(aws->verifier, &what, error);
+    struct buf text = {0};
+    bool is_valid = false;
+    for (int form = 0; form < 2 && !is_valid; form++) {
+        buf_clear(&text);
+        exchanges->append_version_2_text(aws->opened[service_index].shared, what.request, form == 1,
+                                         &text);
+        what.version_2_text = buf_bytes(&text);
+        is_valid = (form == 0 || text.size > 0) && aws_verify(aws->verifier, &what, error);
+    }
+    buf_free(&text);
+    return is_valid;
+}
+
+/* A signature that was valid for the first command of a request does not expire during it. */
 static const char *log_in_with_key(struct aws_client *client, struct session *session,
                                    const struct access_key *key)
 {
     struct sessions *sessions = session->sessions;
+    int64_t now_s = client->exchange != NULL && client->verified_s != 0
+                        ? client->verified_s
+                        : (int64_t)(sessions->now.wall_us / 1000000);
     struct user *user = key == NULL ? NULL : users_find(&sessions->users, key->user);
     if (user == NULL || !user->permissions.is_on) {
         (void)aws_refuse(&client->login_error, "InvalidClientTokenId",
                          "The security token included in the request is invalid.");
-    } else if (aws_verify(
-                   client->aws->verifier,
-                   &(struct aws_verification){.request = client->request,
-                                              .signature = &client->signature,
-                                              .secret = key->secret,
-                                              .now_s = (int64_t)(sessions->now.wall_us / 1000000),
-                                              .cache = &client->signing_key},
-                   &client->login_error)) {
+    } else if (verify(client->aws, client->service_index,
+                      (struct aws_verification){.request = client->request,
+                                                .signature = &client->signature,
+                                                .secret = key->secret,
+                                                .now_s = now_s,
+                                                .cache = &client->signing_key},
+                      &client->login_error)) {
+        if (client->request->lacks_body)
+            return LOGIN_CHANGED;
+        client->verified_s = now_s;
         login_accept(requests_of(session)->logins, session, user);
         return NULL;
     }
@@ -88,31 +116,54 @@ const char *aws_log_in(struct aws_client *client, struct session *session)
         return STALE_USERS_ERROR;
     struct access_key key;
     bool is_known = access_keys_find(exec_catalog(sessions->exec), client->signature.key_id, &key);
-    if (!is_known && users_is_login_optional(&sessions->users)) {
+    const struct aws_exchange_functions *exchanges =
+        client->aws->services[client->service_index]->exchanges;
+    if (!is_known && client->verified_s == 0 && users_is_login_optional(&sessions->users)) {
         login_begin(logins, session);
-        return client->request->lacks_body ? LOGIN_CHANGED
-                                           : refuse_browsers(sessions->config, client->request);
+        if (client->request->lacks_body)
+            return LOGIN_CHANGED;
+        return exchanges == NULL
+                   ? refuse_browsers(sessions->config, client->request)
+                   : exchanges->refuse_browser(client->aws->opened[client->service_index].shared,
+                                               client->request);
     }
     if (client->signature_error.size > 0)
         return text_of(&client->signature_error);
-    if (is_known && client->request->lacks_body)
+    if (is_known && client->request->lacks_body && exchanges == NULL)
         return LOGIN_CHANGED;
     return log_in_with_key(client, session, is_known ? &key : NULL);
 }
 
-/* The signature covers the body, so only the id of the key can be checked here. */
+/* If the signature covers the body, only the id of the key can be checked here. */
+static bool may_be_valid(const struct aws *aws, const struct aws_verification *what,
+                         struct buf *error)
+{
+    size_t index;
+    (void)!aws_route(aws->services, what->request, what->signature->service, &index, error);
+    return aws->services[index]->exchanges == NULL || verify(aws, index, *what, error);
+}
+
 bool aws_screen_request(void *context, const struct http_request *head)
 {
     const struct aws *aws = context;
     const struct sessions *sessions = server_sessions(aws->server);
-    if (users_is_login_optional(&sessions->users))
-        return true;
     struct aws_signature signature = {0};
+    struct aws_signing_key signing_key = {0};
     struct buf error = {0};
     struct access_key key;
-    bool is_known = aws_signature_parse(&signature, head, &error) &&
-                    access_keys_find(exec_catalog(sessions->exec), signature.key_id, &key);
+    bool is_accepted = users_is_login_optional(&sessions->users);
+    if (aws_signature_parse(&signature, head, &error) &&
+        access_keys_find(exec_catalog(sessions->exec), signature.key_id, &key))
+        is_accepted =
+            may_be_valid(aws,
+                         &(struct aws_verification){.request = head,
+                                                    .signature = &signature,
+                                                    .secret = key.secret,
+                                                    .now_s = (int64_t)(clock_wall_us() / 1000000),
+                                                    .cache = &signing_key},
+                         &error);
+    aws_signing_key_free(&signing_key);
     aws_signature_free(&signature);
     buf_free(&error);
-    return is_known;
+    return is_accepted;
 }

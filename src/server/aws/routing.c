@@ -8,7 +8,7 @@ static bool find_service(const struct aws_service *const *services, enum key key
     for (size_t i = 0; services[i] != NULL; i++) {
         const char *own = key == BY_NAME ? services[i]->name : services[i]->target_prefix;
         const char *second = key == BY_NAME ? NULL : services[i]->second_prefix;
-        if (bytes_equal(wanted, bytes_of_string(own)) ||
+        if ((own != NULL && bytes_equal(wanted, bytes_of_string(own))) ||
             (second != NULL && bytes_equal(wanted, bytes_of_string(second)))) {
             *index = i;
             return true;
@@ -56,6 +56,8 @@ bool aws_route(const struct aws_service *const *services, const struct http_requ
         return refuse_service(services, BY_NAME, scoped, error);
     if (has_target && !is_target_known)
         return refuse_service(services, BY_TARGET_PREFIX, prefix, error);
+    if (request->is_streamed && services[*index]->exchanges == NULL)
+        return aws_refuse(error, "InvalidAction", "The method must be POST.");
     return request->body.size <= services[*index]->body_max ||
            aws_refuse(error, "RequestEntityTooLarge",
                       "The body of the request is larger than %zu bytes.",

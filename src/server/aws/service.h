@@ -6,7 +6,9 @@
 #include "base/http/request.h"
 #include "server/aws/document.h"
 #include "server/aws/errors.h"
+#include "server/aws/signature.h"
 
+struct aws_exchange_functions;
 struct exec;
 
 /* ---- requests ---- */
@@ -20,6 +22,9 @@ struct aws_additions {
     struct bytes trace_header; /* X-Amzn-Trace-Id; empty: none */
     const struct exec *exec;   /* for the definitions of the service */
     struct bytes correction;   /* of find_correction; empty: this is the first attempt */
+    /* What the chunks of a body continue; NULL: the request was accepted without a signature. */
+    const struct aws_signature *signature;
+    const struct aws_signing_key *signing_key;
 };
 
 /* What happens to a request whose client has closed its connection, or only ended its input. */
@@ -35,6 +40,7 @@ struct aws_call {
     bool takes_token;   /* The arguments contain aws_additions.token, unless it is empty. */
     /* The bytes of an argument that may differ in a retry, and so is no part of the token. */
     const uint8_t *varying_argument;
+    int varying_count; /* The same holds for so many arguments at the end. */
     enum aws_hangup hangup;
     struct buf arguments; /* an array of struct bytes */
     struct buf text;      /* the arguments that are not a part of the request */
@@ -87,11 +93,15 @@ void aws_response_add_header(struct aws_response *response, const char *name, co
 
 struct aws_service {
     const char *name;          /* in the scope of a signature */
-    const char *target_prefix; /* X-Amz-Target up to its dot */
+    const char *target_prefix; /* X-Amz-Target up to its dot; NULL: it has none */
     const char *second_prefix; /* of another API with the same scope; NULL: none */
     const char *command;       /* as it is declared; each action is a subcommand */
     const char *error_prefix;  /* The errors of the command are "PREFIX name message". */
     size_t body_max;           /* of a request, in bytes */
+
+    /* NULL: each request is one command, for which the functions below are called. Otherwise only
+     * claims_unsigned is. */
+    const struct aws_exchange_functions *exchanges;
 
     /* Returns whether a request with neither a signature nor X-Amz-Target is for this service. The
      * client has not logged in, so the function must not read the body. NULL: no such request is.

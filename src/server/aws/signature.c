@@ -5,9 +5,11 @@
 #include <openssl/core_names.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/codec/base64.h"
 #include "base/codec/hex.h"
 #include "base/util/mem.h"
 #include "base/util/number.h"
@@ -24,6 +26,7 @@ enum { DATE_SIZE = 8, DIGITS_SIZE = 2 * HMAC_SIZE };
 /* The texts of a signature; `data` is NULL if one is missing. */
 struct fields {
     struct bytes algorithm, credential, signed_headers, digits, time, expires;
+    struct bytes old_key_id, old_digits, old_end; /* of Version 2 */
 };
 
 static void read_header(const struct http_request *request, struct bytes header,
@@ -54,13 +57,16 @@ static void read_query(struct bytes query, struct buf *text, struct fields *fiel
         {"X-Amz-Algorithm", &fields->algorithm}, {"X-Amz-Credential", &fields->credential},
         {"X-Amz-Signature", &fields->digits},    {"X-Amz-SignedHeaders", &fields->signed_headers},
         {"X-Amz-Date", &fields->time},           {"X-Amz-Expires", &fields->expires},
+        {"AWSAccessKeyId", &fields->old_key_id}, {"Signature", &fields->old_digits},
+        {"Expires", &fields->old_end},
     };
     struct aws_parameter parameter;
     buf_clear(text);
     (void)buf_reserve(text, query.size + 1);
     while (query.size > 0 && aws_take_parameter(&query, text, &parameter)) {
         for (size_t i = 0; i < COUNT_OF(names); i++) {
-            if (bytes_equal(parameter.name, bytes_of_string(names[i].name)))
+            if (names[i].field->data == NULL &&
+                bytes_equal(parameter.name, bytes_of_string(names[i].name)))
                 *names[i].field = parameter.value;
         }
     }
@@ -126,6 +132,18 @@ static struct bytes find_service(struct bytes scope)
     return bytes_take_until(&scope, '/');
 }
 
+static bool read_version_2(struct aws_signature *signature, const struct fields *fields,
+                           struct buf *error)
+{
+    signature->key_id = fields->old_key_id;
+    signature->digits = fields->old_digits;
+    signature->expires_s = 0;
+    return (fields->old_digits.size > 0 && number_parse_i64(fields->old_end, &signature->time_s)) ||
+           aws_refuse(error, "AccessDenied",
+                      "Query-string authentication requires the Signature, Expires and "
+                      "AWSAccessKeyId parameters.");
+}
+
 bool aws_signature_parse(struct aws_signature *signature, const struct http_request *request,
                          struct buf *error)
 {
@@ -142,7 +160,12 @@ bool aws_signature_parse(struct aws_signature *signature, const struct http_requ
     signature->signed_headers = fields.signed_headers;
     signature->digits = fields.digits;
     signature->expires_s = AWS_CLOCK_SKEW_S;
-    if (fields.algorithm.data == NULL && fields.credential.data == NULL)
+    signature->has_expires = fields.expires.data != NULL;
+    bool is_missing = fields.algorithm.data == NULL && fields.credential.data == NULL;
+    signature->is_version_2 = is_missing && fields.old_key_id.size > 0;
+    if (signature->is_version_2)
+        return read_version_2(signature, &fields, error);
+    if (is_missing)
         return aws_refuse(error, "AccessDenied",
                           "Access to the resource is denied: the request has no signature.");
     if (!check_fields(signature, &fields, error))
@@ -267,6 +290,17 @@ static void append_path(struct buf *out, struct bytes path)
         buf_append_u8(out, '/');
 }
 
+/* Escapes the bytes that the client has left unescaped, and spells all escapes in one way. */
+static void append_exact_path(struct buf *out, struct bytes path)
+{
+    struct buf decoded = {0};
+    if (!aws_append_path_decoded(&decoded, path))
+        buf_append(out, path);
+    else
+        aws_append_path_encoded(out, buf_bytes(&decoded));
+    buf_free(&decoded);
+}
+
 static int compare_parameters(const void *left, const void *right)
 {
     const struct aws_parameter *a = left, *b = right;
@@ -363,16 +397,70 @@ static bool append_headers(struct buf *out, const struct aws_verification *what,
                       has_host ? "X-Amz-Target" : "Host");
 }
 
-/* The digest of the body is always computed, whatever X-Amz-Content-Sha256 claims. */
+static bool is_signed(const struct aws_signature *signature, struct bytes header)
+{
+    for (struct bytes names = signature->signed_headers; names.size > 0;) {
+        if (bytes_equal_nocase(bytes_take_until(&names, ';'), header))
+            return true;
+    }
+    return false;
+}
+
+/* Whoever has a presigned URL could otherwise add a header that turns its upload into a copy. */
+static bool check_unsigned_headers(const struct aws_verification *what, struct buf *error)
+{
+    const struct bytes prefix = BYTES_LITERAL("x-amz-");
+    for (size_t i = 0; i < what->request->header_count; i++) {
+        struct bytes name = what->request->headers[i].name;
+        if (name.size > prefix.size &&
+            bytes_equal_nocase(bytes_of(name.data, prefix.size), prefix) &&
+            !is_signed(what->signature, name) && !bytes_is_word(name, "x-amz-content-sha256"))
+            return aws_refuse(
+                error, "AccessDenied",
+                "There were headers present in the request which were not signed: %.*s",
+                AWS_SHOW(name));
+    }
+    return true;
+}
+
+/* Without is_before_body, the digest is computed, whatever X-Amz-Content-Sha256 claims. */
+static bool append_payload(struct aws_verifier *verifier, const struct aws_verification *what,
+                           struct buf *error)
+{
+    const struct http_request *request = what->request;
+    struct bytes claimed = http_request_header(request, "x-amz-content-sha256");
+    uint8_t digest[HMAC_SIZE];
+    if (what->is_before_body && what->signature->is_presigned &&
+        !is_signed(what->signature, BYTES_LITERAL("x-amz-content-sha256")))
+        claimed = BYTES_LITERAL("UNSIGNED-PAYLOAD");
+    if (what->is_before_body && claimed.data != NULL) {
+        buf_append(&verifier->text, claimed);
+        return true;
+    }
+    if (what->is_before_body && (request->length > 0 || request->is_chunked))
+        return aws_refuse(error, "InvalidRequest",
+                          "Missing required header for this request: x-amz-content-sha256");
+    aws_sha256(verifier, request->body, digest);
+    append_digest(verifier, digest);
+    return true;
+}
+
+enum path_form { PATH_ESCAPED_TWICE, PATH_ESCAPED_ONCE, PATH_AS_SENT };
+
 static bool digest_request(struct aws_verifier *verifier, const struct aws_verification *what,
-                           uint8_t digest[static HMAC_SIZE], struct buf *error)
+                           enum path_form form, uint8_t digest[static HMAC_SIZE], struct buf *error)
 {
     const struct http_request *request = what->request;
     struct buf *out = &verifier->text;
     buf_clear(out);
     buf_append_string(out, request->method);
     buf_append_u8(out, '\n');
-    append_path(out, request->path);
+    if (form == PATH_ESCAPED_TWICE)
+        append_path(out, request->path);
+    else if (form == PATH_ESCAPED_ONCE)
+        append_exact_path(out, request->path);
+    else
+        buf_append(out, request->path);
     buf_append_u8(out, '\n');
     if (request->query.size > 0 &&
         !append_query(out, request->query, what->signature->is_presigned))
@@ -383,16 +471,17 @@ static bool digest_request(struct aws_verifier *verifier, const struct aws_verif
     buf_append_u8(out, '\n');
     buf_append(out, what->signature->signed_headers);
     buf_append_u8(out, '\n');
-    aws_sha256(verifier, request->body, digest);
-    append_digest(verifier, digest);
+    if (!append_payload(verifier, what, error))
+        return false;
     aws_sha256(verifier, buf_bytes(out), digest);
     return true;
 }
 
 /* ---- verifying ---- */
 
-static bool check_scope(const struct aws_signature *signature, struct buf *error)
+static bool check_scope(const struct aws_verification *what, struct buf *error)
 {
+    const struct aws_signature *signature = what->signature;
     struct bytes rest = signature->scope, date = bytes_take_until(&rest, '/');
     struct bytes region = bytes_take_until(&rest, '/'), service = bytes_take_until(&rest, '/');
     const char *wanted = !bytes_equal(date, bytes_of(signature->time, DATE_SIZE))
@@ -403,15 +492,25 @@ static bool check_scope(const struct aws_signature *signature, struct buf *error
                              ? "with a valid terminator: 'aws4_request'"
                              : NULL;
     return wanted == NULL ||
-           aws_refuse(error, "SignatureDoesNotMatch", "Credential should be scoped %s.", wanted);
+           aws_refuse(error, what->is_before_body ? "IncompleteSignature" : "SignatureDoesNotMatch",
+                      "Credential should be scoped %s.", wanted);
 }
 
 /* SDKs recognize these errors, and correct their clocks by the header Date of the response. */
-static bool check_time(const struct aws_signature *signature, int64_t now_s, struct buf *error)
+static bool check_time(const struct aws_verification *what, struct buf *error)
 {
+    const struct aws_signature *signature = what->signature;
+    int64_t now_s = what->now_s;
     bool is_old = signature->time_s < now_s - signature->expires_s;
-    if (!is_old && signature->time_s <= now_s + AWS_CLOCK_SKEW_S)
+    if (!is_old && (signature->time_s <= now_s + AWS_CLOCK_SKEW_S || signature->is_version_2))
         return true;
+    if (what->is_before_body && signature->is_presigned)
+        return aws_refuse(error, "AccessDenied", "Request %s",
+                          is_old ? "has expired" : "is not valid yet");
+    if (what->is_before_body)
+        return aws_refuse(
+            error, "RequestTimeTooSkewed",
+            "The difference between the request time and the current time is too large.");
     char now[AWS_TIME_SIZE + 1], limit[AWS_TIME_SIZE + 1];
     int64_t span_s = is_old ? signature->expires_s : AWS_CLOCK_SKEW_S;
     format_time(now_s, now);
@@ -423,14 +522,39 @@ static bool check_time(const struct aws_signature *signature, int64_t now_s, str
         (long long)(span_s % 60 == 0 ? span_s / 60 : span_s), span_s % 60 == 0 ? "min" : "sec");
 }
 
-bool aws_verify(struct aws_verifier *verifier, const struct aws_verification *what,
-                struct buf *error)
+static bool refuse_digits(struct buf *error)
+{
+    return aws_refuse(error, "SignatureDoesNotMatch",
+                      "The request signature we calculated does not match the signature you "
+                      "provided. Check your AWS Secret Access Key and signing method. Consult the "
+                      "service documentation for details.");
+}
+
+static bool verify_version_2(const struct aws_verification *what, struct buf *error)
+{
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    unsigned size = 0;
+    struct buf given = {0};
+    if (what->version_2_text.size == 0)
+        return aws_refuse(error, "IncompleteSignature", "The algorithm must be " ALGORITHM ".");
+    if (!check_time(what, error))
+        return false;
+    bool is_equal =
+        HMAC(EVP_sha1(), what->secret.data, (int)what->secret.size, what->version_2_text.data,
+             what->version_2_text.size, digest, &size) != NULL &&
+        base64_decode(what->signature->digits, &given) && given.size == size &&
+        CRYPTO_memcmp(given.data, digest, size) == 0;
+    buf_free(&given);
+    return is_equal || refuse_digits(error);
+}
+
+static bool verify_with_path(struct aws_verifier *verifier, const struct aws_verification *what,
+                             enum path_form form, struct buf *error)
 {
     const struct aws_signature *signature = what->signature;
     uint8_t digest[HMAC_SIZE];
     char digits[DIGITS_SIZE];
-    if (!check_scope(signature, error) || !check_time(signature, what->now_s, error) ||
-        !digest_request(verifier, what, digest, error))
+    if (!digest_request(verifier, what, form, digest, error))
         return false;
     derive_key(verifier, what);
     buf_clear(&verifier->text);
@@ -444,9 +568,23 @@ bool aws_verify(struct aws_verifier *verifier, const struct aws_verification *wh
     hex_format(bytes_of(digest, HMAC_SIZE), digits);
     return (signature->digits.size == DIGITS_SIZE &&
             CRYPTO_memcmp(digits, signature->digits.data, DIGITS_SIZE) == 0) ||
-           aws_refuse(error, "SignatureDoesNotMatch",
-                      "The request signature we calculated does not match the signature you "
-                      "provided. Check your AWS "
-                      "Secret Access Key and signing method. Consult the service documentation for "
-                      "details.");
+           refuse_digits(error);
+}
+
+/* Most clients sign the path as they send it, also with unescaped characters such as '='. */
+bool aws_verify(struct aws_verifier *verifier, const struct aws_verification *what,
+                struct buf *error)
+{
+    if (what->signature->is_version_2)
+        return verify_version_2(what, error);
+    if (what->is_before_body && what->signature->is_presigned && !what->signature->has_expires)
+        return aws_refuse(error, "IncompleteSignature",
+                          "AWS query-string parameters must include 'X-Amz-Expires'.");
+    if (!check_scope(what, error) || !check_time(what, error))
+        return false;
+    if (!what->is_before_body)
+        return verify_with_path(verifier, what, PATH_ESCAPED_TWICE, error);
+    return (verify_with_path(verifier, what, PATH_AS_SENT, error) ||
+            verify_with_path(verifier, what, PATH_ESCAPED_ONCE, error)) &&
+           check_unsigned_headers(what, error);
 }

@@ -1,7 +1,9 @@
 /* AWS Signature Version 4, in the header Authorization or in the query of a presigned URL. The
  * client derives a signing key from its secret and a scope (date, region and service), and signs a
  * canonical form of the request with it. Any region is accepted, and so is any service,
- * because the service of the scope is the one that gets the request (server/aws/routing.h). */
+ * because the service of the scope is the one that gets the request (server/aws/routing.h).
+ *
+ * A URL may also have the older Version 2, which has no scope. */
 #pragma once
 
 #include "base/codec/hmac.h"
@@ -15,7 +17,7 @@ enum {
 
 /* What a request claims. All zero is valid. The texts point into the request or into `text`. */
 struct aws_signature {
-    bool is_presigned;
+    bool is_presigned, is_version_2, has_expires;
     struct bytes key_id, scope, signed_headers, digits;
     struct bytes service; /* a part of the scope; empty: the request names none */
     char time[AWS_TIME_SIZE + 1];
@@ -50,6 +52,11 @@ struct aws_verification {
     struct bytes secret;
     int64_t now_s; /* since 1970 */
     struct aws_signing_key *cache;
+    /* The signature has the rules of services with large bodies. It covers x-amz-content-sha256
+     * instead of the body, all headers x-amz-*, and the path as it is. The errors have their names,
+     * too. */
+    bool is_before_body;
+    struct bytes version_2_text; /* what was signed; empty: this version is refused */
 };
 
 /* Returns false if the signature is wrong or not valid now, and sets `error`. The duration does not

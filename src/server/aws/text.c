@@ -5,9 +5,18 @@
 #include "base/codec/hex.h"
 #include "base/util/utf8.h"
 
+bool aws_is_in_list(struct bytes word, const char *list)
+{
+    for (struct bytes rest = bytes_of_string(list); rest.size > 0;) {
+        if (bytes_equal(bytes_take_until(&rest, ' '), word))
+            return true;
+    }
+    return false;
+}
+
 /* ---- forms ---- */
 
-static bool decode_part(struct bytes *part, struct buf *text)
+static bool decode_part(struct bytes *part, uint8_t plus, struct buf *text)
 {
     if (part->size == 0 || (memchr(part->data, '%', part->size) == NULL &&
                             memchr(part->data, '+', part->size) == NULL))
@@ -17,7 +26,7 @@ static bool decode_part(struct bytes *part, struct buf *text)
     for (size_t at = 0; at < part->size; at++) {
         uint8_t byte = part->data[at];
         if (byte != '%') {
-            *out++ = byte == '+' ? ' ' : byte;
+            *out++ = byte == '+' ? plus : byte;
             continue;
         }
         int high = at + 2 < part->size ? hex_digit_value(part->data[at + 1]) : -1;
@@ -36,7 +45,7 @@ bool aws_take_parameter(struct bytes *form, struct buf *text, struct aws_paramet
 {
     parameter->value = bytes_take_until(form, '&');
     parameter->name = bytes_take_until(&parameter->value, '=');
-    return decode_part(&parameter->name, text) && decode_part(&parameter->value, text);
+    return decode_part(&parameter->name, ' ', text) && decode_part(&parameter->value, ' ', text);
 }
 
 void aws_append_url_encoded(struct buf *out, struct bytes text)
@@ -48,6 +57,27 @@ void aws_append_url_encoded(struct buf *out, struct bytes text)
         else
             buf_printf(out, "%%%02X", byte);
     }
+}
+
+void aws_append_path_encoded(struct buf *out, struct bytes text)
+{
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] == '/')
+            buf_append_u8(out, '/');
+        else
+            aws_append_url_encoded(out, bytes_of(text.data + i, 1));
+    }
+}
+
+bool aws_append_path_decoded(struct buf *out, struct bytes path)
+{
+    size_t begin = out->size;
+    (void)buf_reserve(out, path.size + 1);
+    if (!decode_part(&path, '+', out))
+        return false;
+    if (out->size == begin)
+        buf_append(out, path);
+    return true;
 }
 
 /* ---- XML ---- */

@@ -366,12 +366,16 @@ bool sqs_is_json(const struct http_request *request)
            http_request_header(request, "x-amz-target").data != NULL;
 }
 
-bool sqs_has_action_parameter(const struct http_request *request)
+bool sqs_claims_unsigned(const struct http_request *request)
 {
     for (struct bytes rest = request->query; rest.size > 0;) {
         if (bytes_start_with(bytes_take_until(&rest, '&'), BYTES_LITERAL("Action=")))
             return true;
     }
+    /* curl gives each POST the type of a form, also one with the query of another service. */
+    bool is_form =
+        http_request_has_type(request, "application/x-www-form-urlencoded") &&
+        (request->query.size == 0 || http_request_header(request, "authorization").data != NULL);
     return strcmp(request->method, "POST") == 0 &&
-           http_request_has_type(request, "application/x-www-form-urlencoded");
+           (is_form || bytes_start_with(request->path, BYTES_LITERAL("/" SQS_ACCOUNT "/")));
 }

@@ -9,8 +9,9 @@
 /* Returns whether the request has the JSON protocol, and not the query protocol. */
 bool sqs_is_json(const struct http_request *request);
 
-/* Returns whether the query has the parameter Action, or the body is a form, which may have it. */
-bool sqs_has_action_parameter(const struct http_request *request);
+/* Returns whether the query has the parameter Action, or the request posts a form or posts to the
+ * URL of a queue, so that its body may have this parameter. */
+bool sqs_claims_unsigned(const struct http_request *request);
 
 /* See aws_service.decode. The action of the call is a struct sqs_action. */
 MUST_USE bool sqs_decode(struct aws_call *call, const struct http_request *request,

@@ -8,7 +8,7 @@ import random
 
 from resp import Error, to_bytes
 
-from . import items, queues, settings, values
+from . import items, objects, queues, settings, values
 
 # Weights of commands that undo the work of the others, take long, or end what a connection can do.
 RARE = {"flushall": 0.03, "flushdb": 0.05, "swapdb": 0.2, "function|flush": 0.2, "quit": 0.2,
@@ -21,7 +21,9 @@ FREQUENT = {"set": 5, "rpush": 4, "sadd": 4, "hset": 4, "zadd": 4, "xadd": 6, "x
             "xreadgroup": 3, "geoadd": 3, "dump": 2, "eval": 10, "function|load": 3, "once": 10,
             "config|set": 10, "acl|setuser": 4, "client|tracking": 4, "readonly": 4, "watch": 3,
             "publish": 3, "info": 3, "sqs|createqueue": 3, "sqs|sendmessage": 4,
-            "sqs|receivemessage": 4, "dynamo|createtable": 3, "dynamo|putitem": 3}
+            "sqs|receivemessage": 4, "dynamo|createtable": 3, "dynamo|putitem": 3,
+            "s3|createbucket": 3, "s3|createupload": 2, "s3|writepiece": 3, "s3|putobject": 3,
+            "s3|putpart": 2}
 LARGE_COUNTS = [200, 600, 5000, 9000]  # from 4000 elements on, commands move to a helper thread
 SCRIPT_CALLS = {"eval", "evalsha", "eval_ro", "evalsha_ro", "fcall", "fcall_ro"}
 
@@ -82,6 +84,7 @@ class Draw:
         maker = script_call if command.name in SCRIPT_CALLS else MAKERS.get(command.name)
         maker = queues.arguments if command.name.startswith("sqs|") else maker
         maker = items.arguments if command.name.startswith("dynamo|") else maker
+        maker = objects.arguments if command.name.startswith("s3|") else maker
         arguments = maker(self) if maker else self.words(command.arguments)
         if arguments and self.chance(0.01):
             arguments.pop()
@@ -143,6 +146,8 @@ class Draw:
             queues.remember(self.memories, request, reply)
         elif name.startswith("dynamo|"):
             items.remember(self.memories, reply)
+        elif name.startswith("s3|"):
+            objects.remember(self.memories, request, reply)
         elif name.endswith("scan"):
             self.memories["cursor"].append(reply[0])
 
@@ -180,7 +185,7 @@ def script_call(d):
 def once(d):
     token = d.random.randrange(1 << 60) if d.chance(0.7) else values.word(d)
     return [token, *d.request(d.any_command(
-        lambda one: one.group in (*values.KINDS, "generic", "scripting", "sqs", "dynamo") or
+        lambda one: one.group in (*values.KINDS, "generic", "scripting", "sqs", "dynamo", "s3") or
         d.chance(0.05)))]
 
 

@@ -12,7 +12,7 @@ from cluster import Cluster, fields
 from quoin import Server, parse_info, wait_for
 from resp import Error
 
-from . import items, queues
+from . import items, objects, queues
 from .settings import PASSWORD
 from .wire import CLOSED, PATIENCE, Wire
 
@@ -275,10 +275,10 @@ def has_unfinished_transactions(info):
 
 def read_digests(wire, at_once):
     """(database, key): digest, or None after an error."""
-    data, tables = queues.read_state(wire), items.read_state(wire)
-    if data is None or tables is None:
+    states = [service.read_state(wire) for service in (queues, items, objects)]
+    if None in states:
         return None
-    data |= tables
+    data = {name: value for state in states for name, value in state.items()}
     for database in range(16):
         selected, keys = wire.exchange([["SELECT", database], ["KEYS", "*"]])
         if isinstance(selected, Error) or isinstance(keys, Error):

@@ -3,6 +3,7 @@
 // A view is { element, refresh(), open(parameters), redraw(), stop() }; the functions are optional.
 // It is created when it is first opened, and keeps its state while it is hidden.
 import { clientsView } from "./activity.js";
+import { bucketsView } from "./buckets.js";
 import { showProse } from "./bytes.js";
 import { chartsView } from "./charts.js";
 import { healthIfKnown, refreshHealth } from "./cluster.js";
@@ -34,6 +35,7 @@ const ROUTES = [
   { path: "console", title: "Console", create: consoleView, everyMs: SLOW_MS },
   { path: "queues", title: "Queues", create: queuesView, everyMs: FAST_MS, group: "AWS" },
   { path: "tables", title: "Tables", create: tablesView, everyMs: SLOW_MS },
+  { path: "buckets", title: "Buckets", create: bucketsView, everyMs: SLOW_MS },
 ];
 
 const $ = (selector) => document.querySelector(selector);

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/util/mem.h"
+#include "base/util/number.h"
 #include "ports.h"
 
 enum {
@@ -31,6 +32,15 @@ enum {
 #define GET(path) "GET " path " HTTP/1.1\r\nHost: h\r\n\r\n"
 #define POST      "POST /echo HTTP/1.1\r\nHost: h\r\n"
 #define CHUNKED   POST "Transfer-Encoding: chunked\r\n\r\n"
+#define UPLOAD    "PUT /upload HTTP/1.1\r\nHost: h\r\n"
+#define LARGE     "Content-Length: 100000\r\n\r\n"
+
+/* A request whose handler streams. */
+struct stream {
+    struct http_connection *connection; /* NULL: the handler has responded */
+    uint64_t size, done;                /* bytes of the body */
+    uint64_t flow;                      /* the last enum http_flow */
+};
 
 struct bench {
     struct http_server *server;
@@ -38,6 +48,8 @@ struct bench {
     uint64_t now_us;
     struct http_connection *held[CONNECTIONS_MAX];
     uint64_t held_count, hangups;
+    struct stream streams[CONNECTIONS_MAX + 1];
+    uint64_t stream_count;
     struct buf received; /* with a terminator after its size */
 };
 
@@ -81,11 +93,91 @@ static void hold(void *context, struct http_connection *connection,
     http_watch_hangup(connection, count_hangup, bench);
 }
 
+static uint8_t letter_at(uint64_t position)
+{
+    return (uint8_t)('a' + position % 23);
+}
+
+static bool streams_put(void *context, const struct http_request *head)
+{
+    (void)context;
+    return strcmp(head->method, "PUT") == 0;
+}
+
+static void continue_upload(void *state)
+{
+    struct stream *stream = state;
+    do {
+        struct bytes part;
+        stream->flow = http_receive(stream->connection, &part);
+        for (size_t i = 0; i < part.size; i++)
+            ASSERT(part.data[i] == letter_at(stream->done++));
+    } while (stream->flow == HTTP_FLOW_OK);
+    if (stream->flow == HTTP_FLOW_WAITS)
+        return;
+    int status = stream->flow == HTTP_FLOW_ENDED ? 200 : stream->flow == HTTP_FLOW_LATE ? 408 : 400;
+    http_respond_text(stream->connection, (struct http_response){.status = status}, "[%d]",
+                      (int)stream->done);
+    stream->connection = NULL;
+}
+
+static void continue_download(void *state)
+{
+    struct stream *stream = state;
+    uint8_t part[16384];
+    do {
+        size_t size = 0, sent;
+        for (; size < sizeof(part) && stream->done + size < stream->size; size++)
+            part[size] = letter_at(stream->done + size);
+        stream->flow = http_send(stream->connection, bytes_of(part, size), &sent);
+        stream->done += sent;
+    } while (stream->flow == HTTP_FLOW_OK && stream->done < stream->size);
+    if (stream->flow == HTTP_FLOW_WAITS)
+        return;
+    http_end_stream(stream->connection);
+    stream->connection = NULL;
+}
+
+static struct stream *add_stream(struct bench *bench, struct http_connection *connection,
+                                 void (*notify)(void *state))
+{
+    assert_true(bench->stream_count < COUNT_OF(bench->streams));
+    struct stream *stream = &bench->streams[bench->stream_count++];
+    stream->connection = connection;
+    http_watch_flow(connection, notify, stream);
+    return stream;
+}
+
+/* With a query, the test calls continue_upload itself, or responds. */
+static void upload(void *context, struct http_connection *connection,
+                   const struct http_request *request)
+{
+    assert_true(request->is_streamed && request->body.size == 0);
+    struct stream *stream = add_stream(context, connection, continue_upload);
+    if (request->query.size == 0)
+        continue_upload(stream);
+}
+
+/* The query is "PROMISED-SENT", two sizes. */
+static void download(void *context, struct http_connection *connection,
+                     const struct http_request *request)
+{
+    struct stream *stream = add_stream(context, connection, continue_download);
+    struct bytes sent = request->query;
+    uint64_t promised;
+    ASSERT(number_parse_u64(bytes_take_until(&sent, '-'), &promised) &&
+           number_parse_u64(sent, &stream->size));
+    http_begin_stream(connection, (struct http_response){.status = 200}, promised);
+    continue_download(stream);
+}
+
 static const struct http_route routes[] = {
     {"POST", "/echo", echo},
     {"GET", "/get*", echo},
     {"GET", "/big", send_big},
     {"GET", "/hold", hold},
+    {"PUT", "/upload", upload},
+    {"GET", "/download", download},
     {0},
 };
 
@@ -107,6 +199,7 @@ static int open_limited_bench(void **state, size_t body_max, size_t memory_max)
     struct bench *bench = mem_zero(sizeof(*bench));
     bench->server = http_server_new(&(struct http_options){
         .routes = routes,
+        .body_rules.streams = streams_put,
         .context = bench,
         .headers = "Always: yes\r\n",
         .limits = {CONNECTIONS_MAX, body_max, REQUEST_S * SECOND_US, WRITE_S * SECOND_US,
@@ -571,6 +664,179 @@ static void at_the_limit_of_memory_a_slow_body_is_refused_first(void **state)
     (void)close(fast);
 }
 
+/* ---- streams ---- */
+
+/* Continues the body of the stream, and returns when its handler has the bytes. */
+static void send_letters(struct bench *bench, int fd, const struct stream *stream, uint64_t count)
+{
+    uint8_t part[30000];
+    for (uint64_t at = stream->done, end = at + count; at < end;) {
+        size_t size = 0;
+        for (; size < sizeof(part) && at < end; size++)
+            part[size] = letter_at(at++);
+        assert_int_equal(send(fd, part, size, MSG_NOSIGNAL), size);
+        serve_until(bench, &stream->done, at);
+    }
+}
+
+static void expect_silence(int fd)
+{
+    assert_true(recv(fd, &(char){0}, 1, MSG_DONTWAIT) < 0 && errno == EAGAIN);
+}
+
+static void a_streamed_body_has_no_limit_and_leaves_its_connection_usable(void **state)
+{
+    struct bench *bench = *state;
+    int fd = connect_and_send(bench, UPLOAD LARGE);
+    send_letters(bench, fd, &bench->streams[0], 99999);
+    assert_int_equal(counters(bench)->memory, 0);
+    send_text(fd, "s" UPLOAD "Transfer-Encoding: chunked\r\n\r\n"
+                  "2\r\nab\r\n1;x\r\nc\r\n0\r\nT: t\r\n\r\n" GET("/get?next"));
+    const char *responses = receive(bench, fd, "next|]");
+    expect_text(responses, "[100000]\nHTTP/1.1 200 ");
+    expect_text(responses, "[3]\nHTTP/1.1 200 ");
+    (void)close(fd);
+}
+
+static void the_handler_of_a_stream_decides_about_100_continue(void **state)
+{
+    struct bench *bench = *state;
+    const char *head = "PUT /upload?wait HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\n" LARGE;
+    int accepted = connect_and_send(bench, head), refused = connect_and_send(bench, head);
+    pass_seconds(bench, 10 * IDLE_S); /* The clients are not late, because their handlers are. */
+    expect_silence(accepted);
+    http_respond_text(bench->streams[1].connection, (struct http_response){.status = 403}, "no");
+    assert_memory_equal(receive(bench, refused, "no\n"), "HTTP/1.1 403 ", 13);
+    expect_text((const char *)bench->received.data, "Connection: close");
+    continue_upload(&bench->streams[0]);
+    assert_string_equal(receive(bench, accepted, "\r\n\r\n"), "HTTP/1.1 100 Continue\r\n\r\n");
+    send_letters(bench, accepted, &bench->streams[0], 100000);
+    assert_memory_equal(receive(bench, accepted, "[100000]\n"), "HTTP/1.1 200 ", 13);
+    (void)close(accepted);
+    (void)close(refused);
+}
+
+static void the_rest_of_a_refused_body_is_never_taken_for_a_request(void **state)
+{
+    struct bench *bench = *state;
+    int fd = connect_and_send(bench, "PUT /upload?wait HTTP/1.1\r\nHost: h\r\n" LARGE GET("/get"));
+    http_respond_text(bench->streams[0].connection, (struct http_response){.status = 403}, "no");
+    assert_null(strstr(receive(bench, fd, NULL), "HTTP/1.1 200 "));
+    assert_int_equal(counters(bench)->requests, 1);
+    (void)close(fd);
+}
+
+static void a_short_or_invalid_streamed_body_is_broken(void **state)
+{
+    expect(*state, UPLOAD LARGE "abc", 400, "[3]");
+    expect(*state, UPLOAD "Transfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n", 400, "[3]");
+    expect(*state, UPLOAD "Transfer-Encoding: chunked\r\n\r\nx\r\n0\r\n\r\n", 400, "[0]");
+}
+
+static void a_streamed_body_cannot_have_endless_framing(void **state)
+{
+    const char *const parts[] = {UPLOAD "Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n1;", "x",
+                                 "\r\nb\r\n0\r\n\r\n"};
+    const size_t count_max = 2 * BODY_MAX + HTTP_HEAD_MAX - strlen("\r\n1;\r\nb");
+    expect_repeated(*state, parts, count_max, 200);
+    expect_repeated(*state, parts, count_max + 1, 400);
+}
+
+static void the_deadline_of_a_streamed_body_measures_progress(void **state)
+{
+    struct bench *bench = *state;
+    int fd = connect_and_send(bench, UPLOAD LARGE);
+    for (int i = 0; i < 3; i++) {
+        pass_seconds(bench, REQUEST_S - 1);
+        send_letters(bench, fd, &bench->streams[0], 1);
+    }
+    pass_seconds(bench, REQUEST_S - 1);
+    expect_silence(fd);
+    bench->now_us += SECOND_US;
+    expect_text(receive(bench, fd, "[3]\n"), "HTTP/1.1 408 ");
+    assert_string_equal(receive(bench, fd, NULL), "");
+    assert_int_equal(counters(bench)->dropped, 1);
+    (void)close(fd);
+}
+
+static void a_streamed_response_arrives_in_order_and_leaves_its_connection_usable(void **state)
+{
+    struct bench *bench = *state;
+    int fd = connect_and_send(bench, GET("/download?4000000-4000000") GET("/get?next"));
+    assert_int_equal(bench->streams[0].flow, HTTP_FLOW_WAITS);
+    const char *body = strstr(receive(bench, fd, "next|]"), "\r\n\r\n") + 4;
+    size_t size = 0;
+    while (body[size] == letter_at(size))
+        size++;
+    assert_int_equal(size, 4000000);
+    assert_memory_equal(body + size, "HTTP/1.1 200 ", 13);
+    send_text(fd, "HEAD /download?9-0 HTTP/1.1\r\nHost: h\r\n\r\n" GET("/get?last"));
+    expect_text(receive(bench, fd, "last|]"),
+                "Content-Length: 9\r\nAlways: yes\r\n\r\nHTTP/1.1 200 ");
+    (void)close(fd);
+}
+
+static void an_incomplete_streamed_response_ends_its_connection(void **state)
+{
+    struct bench *bench = *state;
+    int fd = connect_and_send(bench, GET("/download?4-3"));
+    assert_string_equal(strstr(receive(bench, fd, NULL), "\r\n\r\n"), "\r\n\r\nabc");
+    (void)close(fd);
+}
+
+static void read_until_progress(struct bench *bench, int fd, const struct stream *stream)
+{
+    for (uint64_t before = stream->done; stream->done == before; serve(bench))
+        assert_true(recv(fd, buf_reserve(&bench->received, 1 << 20), 1 << 20, MSG_DONTWAIT) != 0);
+}
+
+static void a_streamed_response_is_cut_off_only_without_progress(void **state)
+{
+    struct bench *bench = *state;
+    const struct stream *stream = &bench->streams[0];
+    int fd = connect_and_send(bench, GET("/download?9000000000-9000000000"));
+    for (int i = 0; i < 3; i++) {
+        pass_seconds(bench, WRITE_S - 1);
+        read_until_progress(bench, fd, stream);
+    }
+    assert_int_equal(stream->flow, HTTP_FLOW_WAITS);
+    for (int round = 0; stream->connection != NULL; round++) {
+        assert_true(round < 100); /* The kernel may still take further bytes. */
+        pass_seconds(bench, WRITE_S);
+    }
+    assert_true(stream->flow == HTTP_FLOW_BROKEN && counters(bench)->dropped == 1);
+    assert_int_equal(counters(bench)->connections, 0);
+    (void)close(fd);
+}
+
+static void the_handler_of_a_stream_is_notified_of_a_lost_client(void **state)
+{
+    struct bench *bench = *state;
+    int fd = connect_and_send(bench, GET("/download?9000000000-9000000000"));
+    http_note_held_size(bench->streams[0].connection, 77);
+    assert_int_equal(counters(bench)->memory, 77);
+    (void)close(fd);
+    serve_until(bench, &bench->streams[0].flow, HTTP_FLOW_BROKEN);
+    assert_true(counters(bench)->connections == 0 && counters(bench)->memory == 0);
+}
+
+static void at_the_limit_the_stream_without_progress_is_displaced(void **state)
+{
+    struct bench *bench = *state;
+    int fds[CONNECTIONS_MAX];
+    for (size_t i = 0; i < CONNECTIONS_MAX; i++)
+        fds[i] = connect_and_send(bench, UPLOAD LARGE);
+    send_letters(bench, fds[0], &bench->streams[0], 1);
+    expect(bench, GET("/get"), 200, "[h||]");
+    for (size_t i = 0; i < CONNECTIONS_MAX; i++)
+        assert_int_equal(bench->streams[i].flow, i == 1 ? HTTP_FLOW_BROKEN : HTTP_FLOW_WAITS);
+    assert_string_equal(receive(bench, fds[1], NULL), "");
+    for (size_t i = 0; i < CONNECTIONS_MAX; i++) {
+        (void)close(fds[i]);
+        serve_until(bench, &bench->streams[i].flow, HTTP_FLOW_BROKEN);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_bench, close_bench)
 
 int main(void)
@@ -595,6 +861,17 @@ int main(void)
                                         open_bench_with_little_memory, close_bench),
         cmocka_unit_test_setup_teardown(at_the_limit_of_memory_a_slow_body_is_refused_first,
                                         open_bench_with_little_memory, close_bench),
+        TEST(a_streamed_body_has_no_limit_and_leaves_its_connection_usable),
+        TEST(the_handler_of_a_stream_decides_about_100_continue),
+        TEST(the_rest_of_a_refused_body_is_never_taken_for_a_request),
+        TEST(a_short_or_invalid_streamed_body_is_broken),
+        TEST(a_streamed_body_cannot_have_endless_framing),
+        TEST(the_deadline_of_a_streamed_body_measures_progress),
+        TEST(a_streamed_response_arrives_in_order_and_leaves_its_connection_usable),
+        TEST(an_incomplete_streamed_response_ends_its_connection),
+        TEST(a_streamed_response_is_cut_off_only_without_progress),
+        TEST(the_handler_of_a_stream_is_notified_of_a_lost_client),
+        TEST(at_the_limit_the_stream_without_progress_is_displaced),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,6 +4,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "base/util/assert.h"
 #include "base/util/buf.h"
 #include "base/util/glob.h"
 #include "base/util/mem.h"
@@ -208,6 +209,17 @@ static void a_match_that_needs_too_much_work_fails(void **state)
     assert_false(match_runs("*?", 60000, "b", 100000));
 }
 
+static void a_star_at_the_end_may_be_escaped_or_in_a_class(void **state)
+{
+    (void)state;
+    static const char *const STARS[] = {"*", "a*", "[a]*", "\\\\*", "\\[*"};
+    static const char *const OTHERS[] = {"", "*a", "*?", "\\*", "[a*", "[a\\]*", "[a-]*"};
+    for (size_t i = 0; i < COUNT_OF(STARS); i++)
+        assert_true(glob_ends_with_star(bytes_of_string(STARS[i])));
+    for (size_t i = 0; i < COUNT_OF(OTHERS); i++)
+        assert_false(glob_ends_with_star(bytes_of_string(OTHERS[i])));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -218,6 +230,7 @@ int main(void)
         cmocka_unit_test(backslash_takes_the_next_byte_as_it_is),
         cmocka_unit_test(case_is_folded_only_on_request),
         cmocka_unit_test(zero_bytes_are_bytes),
+        cmocka_unit_test(a_star_at_the_end_may_be_escaped_or_in_a_class),
         cmocka_unit_test(random_patterns_agree_with_the_plain_model),
         cmocka_unit_test(many_stars_do_not_take_exponential_time),
         cmocka_unit_test(a_pattern_beyond_its_limit_matches_nothing),

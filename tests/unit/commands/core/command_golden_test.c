@@ -42,11 +42,17 @@ static const struct difference {
     const char *column; /* "row": neither the command nor its subcommands exist in Redis */
     const char *reason;
 } differences[] = {
-    {"client|explain", "row", "of Quoin alone"}, {"once", "row", "of Quoin alone"},
-    {"changes", "row", "of Quoin alone"},        {"backup", "row", "of Quoin alone"},
-    {"raft", "row", "of Quoin alone"},           {"observe", "row", "of Quoin alone"},
-    {"accesskey", "row", "of Quoin alone"},      {"sqs", "row", "of Quoin alone"},
-    {"dynamo", "row", "of Quoin alone"},         {NULL, NULL, NULL},
+    {"client|explain", "row", "of Quoin alone"},
+    {"once", "row", "of Quoin alone"},
+    {"changes", "row", "of Quoin alone"},
+    {"backup", "row", "of Quoin alone"},
+    {"raft", "row", "of Quoin alone"},
+    {"observe", "row", "of Quoin alone"},
+    {"accesskey", "row", "of Quoin alone"},
+    {"sqs", "row", "of Quoin alone"},
+    {"dynamo", "row", "of Quoin alone"},
+    {"s3", "row", "of Quoin alone"},
+    {NULL, NULL, NULL},
 };
 
 enum { FIELD_COUNT = 7, FIELD_SIZE_MAX = 128, GOLDEN_ROWS_MAX = 512, ROW_TEXT_MAX = 1024 };

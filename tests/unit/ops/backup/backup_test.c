@@ -180,11 +180,11 @@ static void read_manifest_text(const char *text, enum backup_err expected, const
 static void the_manifest_of_the_document_is_read(void **state)
 {
     (void)state;
-    read_manifest_text(HEAD("22", "4") BODY CHAIN, BACKUP_OK, "");
-    read_manifest_text(HEAD("22", "4") BODY, BACKUP_OK, "");
-    read_manifest_text(HEAD("22", "4") BODY CHAIN CHAIN, BACKUP_DAMAGED, "invalid content");
-    read_manifest_text(HEAD("22", "4") SHARD CHAIN, BACKUP_DAMAGED, "invalid content");
-    read_manifest_text(HEAD("22", "65540") BODY, BACKUP_DAMAGED, "invalid content");
+    read_manifest_text(HEAD("23", "4") BODY CHAIN, BACKUP_OK, "");
+    read_manifest_text(HEAD("23", "4") BODY, BACKUP_OK, "");
+    read_manifest_text(HEAD("23", "4") BODY CHAIN CHAIN, BACKUP_DAMAGED, "invalid content");
+    read_manifest_text(HEAD("23", "4") SHARD CHAIN, BACKUP_DAMAGED, "invalid content");
+    read_manifest_text(HEAD("23", "65540") BODY, BACKUP_DAMAGED, "invalid content");
 }
 
 static void another_format_is_distinguished_from_damage(void **state)
@@ -195,8 +195,8 @@ static void another_format_is_distinguished_from_damage(void **state)
         {"quoin-backup 6\nanything\n", "/b/MANIFEST: format 6 is newer than format 5"},
         {HEAD("8", "4") BODY, "/b/MANIFEST: the rows: format 8 is older than format"},
         {HEAD("99", "4") BODY, "/b/MANIFEST: the rows: format 99 is newer than format"},
-        {HEAD("22", "3") BODY, "/b/MANIFEST: the cluster has version 0.3, but"},
-        {HEAD("22", "1795") BODY, "/b/MANIFEST: the cluster requires version 7.3, but"},
+        {HEAD("23", "3") BODY, "/b/MANIFEST: the cluster has version 0.3, but"},
+        {HEAD("23", "1795") BODY, "/b/MANIFEST: the cluster requires version 7.3, but"},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++)
         read_manifest_text(cases[i][0], BACKUP_OTHER_FORMAT, cases[i][1]);

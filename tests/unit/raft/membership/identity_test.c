@@ -14,11 +14,11 @@
 #include "raft/wal/format.h"
 #include "sim_disk.h"
 
-_Static_assert(IDENTITY_FORMAT == 18 && WAL_FORMAT == 3 && STORE_FORMAT == 22 &&
+_Static_assert(IDENTITY_FORMAT == 19 && WAL_FORMAT == 3 && STORE_FORMAT == 23 &&
                    ARCHIVE_FORMAT == 1,
                "a new format of a file also raises IDENTITY_FORMAT");
 
-#define HEAD "quoin-id 18\nrequired 0000000000000004\nused 0000000000000004\n"
+#define HEAD "quoin-id 19\nrequired 0000000000000004\nused 0000000000000004\n"
 
 static struct identity some_identity(void)
 {
@@ -115,10 +115,10 @@ static void expect_error(struct bytes text, enum identity_err err, const char *e
 static void another_format_is_distinguished_from_damage(void **state)
 {
     (void)state;
-    expect_error(BYTES_LITERAL("quoin-id 19\nanything"), IDENTITY_OTHER_VERSION,
-                 "/d/quoin.id: format 19 is newer than format 18 of this program. Use a newer");
+    expect_error(BYTES_LITERAL("quoin-id 20\nanything"), IDENTITY_OTHER_VERSION,
+                 "/d/quoin.id: format 20 is newer than format 19 of this program. Use a newer");
     expect_error(BYTES_LITERAL("quoin-id 5\nanything"), IDENTITY_OTHER_VERSION,
-                 "/d/quoin.id: format 5 is older than format 18 of this program. Use the release");
+                 "/d/quoin.id: format 5 is older than format 19 of this program. Use the release");
     expect_error(BYTES_LITERAL("quoin-ix 4\n"), IDENTITY_DAMAGED, "/d/quoin.id: damaged");
 }
 

@@ -345,7 +345,7 @@ static void an_older_protocol_is_refused(void **state)
     hello.versions = (struct version_range){0}; /* These bytes were reserved. */
     int fd = connect_to(1);
     say_hello(fd, &hello);
-    expect_closed(fd, "node 1 has protocol 6, and this node 29; upgrade the older program");
+    expect_closed(fd, "node 1 has protocol 6, and this node 30; upgrade the older program");
 }
 
 static void a_newer_protocol_is_refused(void **state)
@@ -356,7 +356,7 @@ static void a_newer_protocol_is_refused(void **state)
     hello.protocol = 99;
     int fd = connect_to(1);
     say_hello(fd, &hello);
-    expect_closed(fd, "node 1 has protocol 99, and this node 29; upgrade the older program");
+    expect_closed(fd, "node 1 has protocol 99, and this node 30; upgrade the older program");
 }
 
 /* The node with the larger id only sends a dial request, so each channel gets exactly one link. */

@@ -84,6 +84,17 @@ static void each_service_has_its_own_limit_for_bodies(void **state)
     check_route((struct route){"one", "", "", 5, 0, NULL});
 }
 
+static void a_service_without_exchanges_gets_no_streamed_body(void **state)
+{
+    (void)state;
+    struct buf error = {0};
+    size_t index;
+    assert_false(aws_route(services, &(struct http_request){.is_streamed = true},
+                           BYTES_LITERAL("two"), &index, &error));
+    assert_non_null(strstr((const char *)error.data, "InvalidAction"));
+    buf_free(&error);
+}
+
 static void all_errors_get_the_format_of_the_service(void **state)
 {
     (void)state;
@@ -109,6 +120,7 @@ int main(void)
         cmocka_unit_test(the_scope_decides_before_the_target_and_the_claims),
         cmocka_unit_test(a_missing_service_is_named_with_those_that_exist),
         cmocka_unit_test(each_service_has_its_own_limit_for_bodies),
+        cmocka_unit_test(a_service_without_exchanges_gets_no_streamed_body),
         cmocka_unit_test(all_errors_get_the_format_of_the_service),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,45 @@
+/* The life of the pieces of a part. Their record always changes with them:
+ *
+ *   WRITING --s3_finish_part--> OBJECT, or UPLOAD --> OBJECT
+ *      |                           |         |
+ *      +--- deadline, or retired --+---------+--> RETIRED --deadline--> deleted by the sweep */
+#pragma once
+
+#include "data/bucket/record.h"
+#include "commands/service/operation.h"
+
+enum {
+    S3_GRACE_MS = 15 * 60 * 1000,        /* for the downloads of a former object */
+    S3_WRITING_IDLE_MS = 15 * 60 * 1000, /* after the last piece of a part that is not complete */
+    S3_UPLOAD_IDLE_MS = 7 * 24 * 3600 * 1000, /* after the last part of an upload */
+};
+
+/* The last bytes of a part, which the arguments `id offset bytes` at the end of a command give. */
+struct part_end {
+    const uint8_t *id;
+    uint64_t offset;
+    struct bytes bytes;
+};
+
+MUST_USE bool s3_parse_part_end(struct call *c, struct part_end *end);
+
+/* Writes the last bytes, and deletes the record of the part. The caller must put the part into
+ * another record. Fails if an earlier piece is missing. */
+MUST_USE bool s3_finish_part(struct call *c, const struct part_end *end);
+
+/* Gives parts that leave their record a new one, so that their pieces are deleted at this time. */
+void s3_retire_parts(struct call *c, struct bytes name, struct bytes parts, int64_t deadline_ms);
+
+/* The same for the parts of an object that the caller replaces or deletes. */
+void s3_retire_object(struct call *c, struct bytes name, const struct s3_record *old);
+
+/* ---- the sweep ----
+ *
+ * The data of both operations are one byte. If it is not 0, or the disk is full, the deadlines of
+ * retired records do not count. */
+
+/* Answers put_sized of the keys of some records whose deadline has passed, from all shards. */
+extern const struct service_operation s3_due_query, s3_due_in_shard_query;
+
+/* Deletes some pieces of such a record, or the record. Answers one byte if pieces are left. */
+extern const struct service_operation s3_sweep_order;

@@ -1,0 +1,96 @@
+/* The job works in rounds: it asks all shards for records whose deadline has passed, and sweeps one
+ * after the other. It keeps nothing that a new leader would miss. */
+#include "base/codec/fields.h"
+#include "base/util/mem.h"
+#include "commands/s3/buckets.h"
+#include "commands/s3/pieces.h"
+#include "exec/background/evict.h"
+#include "exec/background/service_job.h"
+#include "exec/state/leader.h"
+#include "exec/state/state.h"
+#include "server/s3/s3.h"
+
+/* A round that finds nothing still costs a step in each shard. */
+enum { PAUSE_US = 1000 * 1000, PAUSE_PER_SHARD_US = 20 * 1000 };
+
+struct sweep_job {
+    struct service_job job;
+    enum { STEP_RECONCILE, STEP_FIND, STEP_SWEEP } step; /* the last one that has begun */
+    struct buf keys;                                     /* of this round, each by put_sized */
+    size_t swept_size;                                   /* of `keys` */
+    bool has_failed;                                     /* in this round */
+};
+
+static struct bytes next_key(const struct sweep_job *own)
+{
+    struct fields fields = fields_of(buf_bytes_from(&own->keys, own->swept_size));
+    return read_sized(&fields);
+}
+
+static void end_step(struct sweep_job *own, const struct exec *exec, bool has_failed,
+                     struct bytes answer)
+{
+    if (own->step == STEP_FIND && !has_failed)
+        buf_append(&own->keys, answer);
+    else if (own->step == STEP_SWEEP && (has_failed || answer.size == 0))
+        own->swept_size += sizeof(uint32_t) + next_key(own).size;
+    own->has_failed |= has_failed;
+    if (next_key(own).size > 0)
+        return;
+    if (own->keys.size == 0 || own->has_failed)
+        own->job.due_us =
+            exec->now.boot_us + PAUSE_US + (uint64_t)exec->shard_count * PAUSE_PER_SHARD_US;
+    buf_free(&own->keys);
+    own->swept_size = 0;
+    own->has_failed = false;
+}
+
+/* Before maxdata is reached, because an evicting policy would otherwise sacrifice living keys. */
+static bool is_room_scarce(const struct exec *exec)
+{
+    uint64_t max = exec->limits.data_max;
+    return evict_is_full(exec) || (max != 0 && counters_data_size_before_turn(exec) > max / 8 * 7);
+}
+
+static struct request *begin_step(struct service_job *job, struct exec *exec)
+{
+    struct sweep_job *own = CONTAINER_OF(job, struct sweep_job, job);
+    struct bytes answer = {0};
+    enum service_job_result result = service_job_poll(job, exec, true, &answer);
+    if (result == SERVICE_JOB_PENDING)
+        return NULL;
+    if (result != SERVICE_JOB_NONE)
+        end_step(own, exec, result == SERVICE_JOB_FAILED, answer);
+    if (exec->now.boot_us < job->due_us)
+        return NULL;
+    const struct definitions definitions = service_applied_definitions(exec, &s3_service);
+    bool may_differ = definitions_may_differ(&definitions);
+    if (!exec_leads(&exec->shards[0]) || (!may_differ && definitions_version(&definitions) == 0)) {
+        job->due_us = exec->now.boot_us + PAUSE_US;
+        return NULL;
+    }
+    if (exec->env.keeps_expired || !leader_may_change_shard(&exec->shards[0]))
+        return NULL;
+    const uint8_t is_urgent = is_room_scarce(exec);
+    const struct bytes data = bytes_of(&is_urgent, sizeof(is_urgent));
+    own->step = next_key(own).size > 0 ? STEP_SWEEP : may_differ ? STEP_RECONCILE : STEP_FIND;
+    if (own->step == STEP_FIND)
+        return service_job_query(job, exec, &s3_due_query, BYTES_LITERAL(""), data);
+    return own->step == STEP_SWEEP
+               ? service_job_order(job, exec, &s3_sweep_order, next_key(own), data)
+               : service_job_order(job, exec, &s3_reconcile_order, BYTES_LITERAL(""), data);
+}
+
+static void free_job(struct service_job *job)
+{
+    struct sweep_job *own = CONTAINER_OF(job, struct sweep_job, job);
+    buf_free(&own->keys);
+    mem_free(own);
+}
+
+void s3_add_job(struct exec *exec)
+{
+    static const struct service_job_kind kind = {&s3_service, begin_step, free_job};
+    struct sweep_job *own = mem_zero(sizeof(*own));
+    service_job_add(exec, &own->job, &kind);
+}
