@@ -5,7 +5,7 @@
  * Each line of the input is a phase: STEPS COUNT. Each connection repeats the steps, one for each
  * letter, with --batch messages or items in each, until COUNT of them have passed the steps.
  *
- * If KIND is the name of the service, a step is one request as the SDKs send it: JSON, Signature V4
+ * If KIND is the name of the service, a step is one request as the SDKs send it, with Signature V4
  * and an invocation id. Otherwise it is a pipeline of --batch commands of Redis that do the same
  * work. After each phase, the output is
  *
@@ -55,6 +55,8 @@ struct load_service {
     void (*read_body)(struct load *load, struct client *client, struct bytes body);
     bool (*read_replies)(struct load *load, struct client *client);
     void (*write_command)(struct load *load, char step);
+    /* For a service without JSON, instead of write_body. It ends with end_request. */
+    void (*write_request)(struct load *load, char step);
 };
 
 struct load {
@@ -181,43 +183,55 @@ static void finish_digest(SHA256_CTX state, struct bytes text, uint8_t digest[HM
     (void)SHA256_Final(digest, &state);
 }
 
-static void append_signature(struct load *load, const char *action)
+static void append_digest(struct buf *out, struct bytes bytes)
 {
-    struct buf *text = &load->text;
     uint8_t digest[HMAC_SIZE];
     SHA256_CTX fresh;
     (void)SHA256_Init(&fresh);
-    finish_digest(fresh, buf_bytes(&load->body), digest);
-    buf_clear(text);
-    APPEND(text, "POST\n/\n\ncontent-type:application/x-amz-json-1.0\nhost:", load->host,
-           "\nx-amz-date:", load->time, "\nx-amz-target:", load->service->target, action,
-           "\n\n" SIGNED_HEADERS "\n");
-    append_hex(text, digest, sizeof(digest));
-    finish_digest(fresh, buf_bytes(text), digest);
-    buf_clear(text);
+    finish_digest(fresh, bytes, digest);
+    append_hex(out, digest, sizeof(digest));
+}
+
+/* load->text has the canonical request. */
+static void append_signature(struct load *load)
+{
+    struct buf *text = &load->text;
+    uint8_t digest[HMAC_SIZE];
+    size_t canonical_size = text->size;
     APPEND(text, "AWS4-HMAC-SHA256\n", load->time, "\n", load->scope, "\n");
-    append_hex(text, digest, sizeof(digest));
-    finish_digest(load->inner, buf_bytes(text), digest);
+    append_digest(text, bytes_of(text->data, canonical_size));
+    finish_digest(load->inner, buf_bytes_from(text, canonical_size), digest);
     finish_digest(load->outer, bytes_of(digest, sizeof(digest)), digest);
     append_hex(&load->out, digest, sizeof(digest));
 }
 
-/* Sends load->body. */
-static void write_request(struct load *load, const char *action)
+/* Continues load->out, whose last line has no end yet. */
+static void end_request(struct load *load, const char *signed_headers, struct bytes body)
 {
     struct buf *out = &load->out;
-    APPEND(out, "POST / HTTP/1.1\r\nHost: ", load->host,
-           "\r\nX-Amz-Target: ", load->service->target, action,
-           "\r\nContent-Type: application/x-amz-json-1.0\r\nUser-Agent: aws_load\r\nX-Amz-Date: ",
-           load->time, "\r\nAuthorization: AWS4-HMAC-SHA256 Credential=" KEY_ID "/", load->scope,
-           ", SignedHeaders=" SIGNED_HEADERS ", Signature=");
-    append_signature(load, action);
+    APPEND(out, "\r\nHost: ", load->host, "\r\nUser-Agent: aws_load\r\nX-Amz-Date: ", load->time,
+           "\r\nAuthorization: AWS4-HMAC-SHA256 Credential=" KEY_ID "/", load->scope,
+           ", SignedHeaders=", signed_headers, ", Signature=");
+    append_signature(load);
     APPEND(out, "\r\namz-sdk-request: attempt=1\r\namz-sdk-invocation-id: ");
     append_random_id(load, out);
     APPEND(out, "\r\nContent-Length: ");
-    append_number(out, load->body.size);
+    append_number(out, body.size);
     APPEND(out, "\r\n\r\n");
-    buf_append(out, buf_bytes(&load->body));
+    buf_append(out, body);
+}
+
+/* Sends load->body. */
+static void write_json_request(struct load *load, const char *action)
+{
+    buf_clear(&load->text);
+    APPEND(&load->text, "POST\n/\n\ncontent-type:application/x-amz-json-1.0\nhost:", load->host,
+           "\nx-amz-date:", load->time, "\nx-amz-target:", load->service->target, action,
+           "\n\n" SIGNED_HEADERS "\n");
+    append_digest(&load->text, buf_bytes(&load->body));
+    APPEND(&load->out, "POST / HTTP/1.1\r\nX-Amz-Target: ", load->service->target, action,
+           "\r\nContent-Type: application/x-amz-json-1.0");
+    end_request(load, SIGNED_HEADERS, buf_bytes(&load->body));
 }
 
 static bool read_response(struct load *load, struct client *client)
@@ -242,8 +256,10 @@ static void send_step(struct load *load, struct client *client)
 {
     buf_clear(&client->in);
     buf_clear(&load->out);
-    if (!load->uses_resp)
-        write_request(load, load->service->write_body(load, *client->step, client->missing));
+    if (load->service->write_request != NULL)
+        load->service->write_request(load, *client->step);
+    else if (!load->uses_resp)
+        write_json_request(load, load->service->write_body(load, *client->step, client->missing));
     for (size_t i = 0; load->uses_resp && i < client->missing; i++)
         load->service->write_command(load, *client->step);
     if (send(client->fd, load->out.data, load->out.size, MSG_NOSIGNAL) != (ssize_t)load->out.size)

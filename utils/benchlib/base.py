@@ -18,7 +18,7 @@ PARTS = ["throughput", "fsync", "new", "volatile", "mixed", "types", "bursts", "
          "elements", "restart", "import", "beyond", "disk", "large", "hits", "amplification",
          "queue", "sqs", "pubsub", "cluster", "replicas", "forward", "iothreads", "backup",
          "watching", "warm", "shards", "growth", "instructions", "setups", "models", "encryption",
-         "dynamo"]
+         "dynamo", "s3"]
 LONG_PARTS = ["hour"]  # measured only if --only names them
 
 

@@ -125,7 +125,8 @@ static void read_body(struct load *load, struct client *client, struct bytes bod
 
 int main(int argc, char **argv)
 {
-    static const struct load_service service = {
-        "sqs", "AmazonSQS.", "srd", BATCH_MAX, write_body, read_body, read_replies, write_command};
+    static const struct load_service service = {"sqs",        "AmazonSQS.",  "srd",
+                                                BATCH_MAX,    write_body,    read_body,
+                                                read_replies, write_command, NULL};
     run_load(&service, argc, argv);
 }

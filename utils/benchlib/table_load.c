@@ -115,6 +115,6 @@ int main(int argc, char **argv)
 {
     static const struct load_service service = {"dynamodb",   "DynamoDB_20120810.", "gpqf",
                                                 BATCH_MAX,    write_body,           read_body,
-                                                read_replies, write_command};
+                                                read_replies, write_command,        NULL};
     run_load(&service, argc, argv);
 }
