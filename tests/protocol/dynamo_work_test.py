@@ -14,7 +14,7 @@ from quoin import free_port, same
 pytestmark = [pytest.mark.quoin_only, pytest.mark.full]
 
 TOO_MUCH = "need more than 20000000 steps"
-PAGE_STEPS, REQUEST_STEPS = 200_000_000, 800_000_000  # of work.py, in one turn
+SLICE_STEPS, PAGE_STEPS, REQUEST_STEPS = 40_000_000, 200_000_000, 800_000_000  # in one turn
 NULLS = [None] * 200000
 LONG_NUMBERS = [Decimal("1e125")] * 30000  # 90 KB, and 4 MB of JSON
 
@@ -135,6 +135,23 @@ def test_conditions_on_long_lists_count_for_the_whole_transaction(dynamo, bounde
                       ConditionExpression="attribute_exists(a[199999])")
     bounded(REQUEST_STEPS, check_requests, dynamo, "TransactWriteItems", [
         ({"TransactItems": checks[:10]}, OK), ({"TransactItems": checks}, TOO_MUCH)])
+
+
+def test_a_request_on_many_large_items_lets_the_loop_take_turns(dynamo, bounded):
+    table = dynamo.create("one", "p:N", by_g=("g:N",))
+    fill_by_copies(table, 20, g=1, a=NULLS)
+    reading = dict(ProjectionExpression="p")
+    for action, members in [
+            ("BatchGetItem", {"RequestItems": {"one": {"Keys": [item(p=p) for p in range(20)],
+                                                       **reading}}}),
+            ("TransactGetItems", {"TransactItems": steps_of("Get", range(10), **reading)}),
+            ("TransactWriteItems", {"TransactItems": steps_of(
+                "ConditionCheck", range(20), ConditionExpression="attribute_exists(p)")}),
+            ("TransactWriteItems", {"TransactItems": steps_of("Update", range(10), **expressions(
+                UpdateExpression="SET g = :g", g=2))}),
+            ("TransactWriteItems", {"TransactItems": steps_of("Delete", range(20))})]:
+        bounded(SLICE_STEPS, dynamo, action, ReturnConsumedCapacity="INDEXES", **members)
+    same(table.scan(), [])
 
 
 def test_responses_are_limited_by_the_size_of_their_json(dynamo, bounded):

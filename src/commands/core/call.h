@@ -135,8 +135,9 @@ struct call_env {
     enum call_page_result (*load_pages)(struct call *c, struct paged *paged,
                                         struct page_read **reads, size_t count);
     void (*report_damaged_pages)(struct call *c);
-    /* See service_begin_large_read (commands/service/operation.h). */
+    /* See service_begin_large_read and service_expect_work (commands/service/operation.h). */
     bool (*begin_large_read)(struct call *c);
+    void (*expect_service_work)(struct call *c, uint64_t work);
     /* See service_read_index and service_load_keys (commands/service/indexes.h). */
     bool (*read_index)(struct call *c, const struct index_range *range, struct buf *rows,
                        bool *is_complete);

@@ -440,6 +440,8 @@ bool accesses_store(struct dynamo_request *r, struct access *accesses, size_t co
     bool counts_capacity = capacity_is_wanted(r);
     for (struct access *access = accesses; access < accesses + count; access++) {
         struct bytes old = buf_bytes(&access->old_item);
+        if (counts_capacity && !request_expect_item(r->c, old.size + access->new_item.size))
+            return false;
         if (counts_capacity)
             capacity_count_write(access->used, old, access->new_item,
                                  form == CAPACITY_OF_WRITE_TRANSACTION ? RATE_TRANSACTION

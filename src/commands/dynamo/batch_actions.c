@@ -74,7 +74,7 @@ static void report_items(struct dynamo_request *r, const struct access *accesses
             response_begin_named(&r->out, accesses[i].table_name);
             response_open(&r->out, NULL, '[');
         }
-        if (i < loaded && !fitting->is_full)
+        if (i < loaded && !fitting->is_full && request_expect_item(r->c, accesses[i].old_item.size))
             report_item(r, &accesses[i], fitting);
         if (i + 1 == count || accesses[i + 1].owns_expressions)
             response_close(&r->out, ']');
@@ -94,8 +94,8 @@ static bool read_items(struct dynamo_request *r, struct access *accesses, size_t
             return false;
         *fitting = (struct fitting){0};
         report_items(r, accesses, count, loaded, fitting);
-        if (fitting->is_full || loaded == count)
-            return true;
+        if (r->c->is_aborted || fitting->is_full || loaded == count)
+            return !r->c->is_aborted;
         size_t used = fitting->size > r->out.size ? fitting->size : r->out.size;
         wanted = loaded * (1 + (used < BATCH_READ_SIZE_MAX ? BATCH_READ_SIZE_MAX / used : 1));
         r->out.size = begin;

@@ -51,7 +51,8 @@ static bool get_values(struct dynamo_request *r, const struct bytes *keys, size_
         bytes_of(limit, size_max == ANY_ITEM_SIZE || r->is_large_read ? 0 : sizeof(limit));
     bool is_known = true, is_large = false;
     for (size_t i = 0; i < count && !has_ended(r->c); i++) {
-        is_known &= service_query(r->c, &dynamo_get_query, keys[i], data, &values[i]);
+        is_known &= service_query(r->c, &dynamo_get_query, keys[i], data, &values[i]) &&
+                    request_expect_item(r->c, values[i].size);
         is_large |= data.size > 0 && bytes_equal(buf_bytes(&values[i]), TOO_LARGE);
     }
     if (!is_known || has_ended(r->c) || (is_large && !service_begin_large_read(r->c)))
@@ -61,7 +62,7 @@ static bool get_values(struct dynamo_request *r, const struct bytes *keys, size_
         if (!bytes_equal(buf_bytes(&values[i]), TOO_LARGE))
             continue;
         buf_clear(&values[i]);
-        is_known &= dynamo_get(r, keys[i], &values[i]);
+        is_known &= dynamo_get(r, keys[i], &values[i]) && request_expect_item(r->c, values[i].size);
     }
     return is_known && !has_ended(r->c);
 }
@@ -74,6 +75,8 @@ bool dynamo_get_items(struct dynamo_request *r, const struct bytes *keys, size_t
     if (!get_values(r, keys, count, small_size_max, items))
         return false;
     for (size_t i = 0; i < count; i++) {
+        if (!request_expect_item(r->c, items[i].size))
+            return false;
         if (!item_is_valid(buf_bytes(&items[i])))
             return request_fail_damaged(r, "An item");
     }
@@ -96,6 +99,7 @@ static void store_value(struct call *c, struct bytes key, struct bytes data, str
     }
     const struct object *old = service_find_key(c, key);
     bool exists = old != NULL;
+    size_t old_size = exists && old->type == TYPE_STRING ? string_size(old) : 0;
     if (c->is_aborted || !call_check_disk_room(c, value.size == 0) ||
         !records_add(c, key, old, value, cause))
         return;
@@ -107,6 +111,8 @@ static void store_value(struct call *c, struct bytes key, struct bytes data, str
         call_count(c, value.size > 0          ? COUNTER_ITEMS_WRITTEN
                       : cause == CAUSE_EXPIRY ? COUNTER_ITEMS_EXPIRED
                                               : COUNTER_ITEMS_DELETED);
+    /* The record and the rows of the indexes have needed passes over both items. */
+    (void)!request_expect_item(c, old_size + value.size);
 }
 
 const struct service_operation dynamo_store_order = {"store", store_value};

@@ -24,6 +24,12 @@ void request_fini(struct dynamo_request *r)
     buf_free(&r->out);
 }
 
+bool request_expect_item(struct call *c, size_t size)
+{
+    enum { BYTES_PER_WORK = 256 }; /* An element of a list has at least two bytes. */
+    return service_expect_work(c, size / BYTES_PER_WORK);
+}
+
 bool request_fail_damaged(struct dynamo_request *r, const char *what)
 {
     return dynamo_fail(&r->failure, "InternalServerError", "%s is damaged", what);

@@ -39,6 +39,10 @@ struct dynamo_request {
 void request_init(struct dynamo_request *r, struct call *c);
 void request_fini(struct dynamo_request *r);
 
+/* To be called before each pass over an item, if a request may have many. A transaction may use
+ * 20 million elements. Returns false if the call is aborted. */
+MUST_USE bool request_expect_item(struct call *c, size_t size);
+
 /* For bytes of the disk or of another node that are not valid. */
 bool request_fail_damaged(struct dynamo_request *r, const char *what);
 

@@ -123,13 +123,17 @@ static bool prepare(struct dynamo_request *r, struct transaction *transaction)
                 &r->failure, "Transaction request cannot include multiple operations on one item"));
 }
 
-static void count_reads(const struct transaction *transaction)
+static bool report_reads(struct dynamo_request *r, const struct transaction *transaction)
 {
     for (size_t i = 0; i < transaction->count; i++) {
         const struct access *access = &transaction->accesses[i];
+        if (!request_expect_item(r->c, access->old_item.size))
+            return false;
         capacity_count_read(access->used, access->used->table.indexes,
                             item_size(buf_bytes(&access->old_item)), RATE_TRANSACTION);
     }
+    capacity_report(r, CAPACITY_OF_READ_TRANSACTION);
+    return true;
 }
 
 /* The size in the message is exact up to twice the limit. */
@@ -138,9 +142,13 @@ static bool check_size(struct dynamo_request *r, const struct transaction *trans
     size_t size = 0;
     for (size_t i = 0; i < transaction->count && size <= 2 * TRANSACTION_SIZE_MAX; i++) {
         const struct access *access = &transaction->accesses[i];
-        if (access->kind != ACCESS_CHECK)
-            size += item_size(access->kind == ACCESS_GET ? buf_bytes(&access->old_item)
-                                                         : access->new_item);
+        struct bytes item =
+            access->kind == ACCESS_GET ? buf_bytes(&access->old_item) : access->new_item;
+        if (access->kind == ACCESS_CHECK)
+            continue;
+        if (!request_expect_item(r->c, item.size))
+            return false;
+        size += item_size(item);
     }
     return size <= TRANSACTION_SIZE_MAX ||
            dynamo_fail_validation(
@@ -162,6 +170,8 @@ static bool report_items(struct dynamo_request *r, const struct transaction *tra
 {
     response_open(&r->out, "Responses", '[');
     for (size_t i = 0; i < transaction->count; i++) {
+        if (!request_expect_item(r->c, transaction->accesses[i].old_item.size))
+            return false;
         response_open(&r->out, NULL, '{');
         if (transaction->accesses[i].old_item.size > 0)
             access_report_item(r, &transaction->accesses[i], "Item");
@@ -181,11 +191,8 @@ bool dynamo_transact_get_items(struct dynamo_request *r)
         *next++ = access_of_members(r, ACCESS_GET, member(r, element, "Get"));
     bool is_read = prepare(r, &transaction) &&
                    accesses_load(r, transaction.accesses, transaction.count) &&
-                   check_size(r, &transaction) && report_items(r, &transaction);
-    if (is_read) {
-        count_reads(&transaction);
-        capacity_report(r, CAPACITY_OF_READ_TRANSACTION);
-    }
+                   check_size(r, &transaction) && report_items(r, &transaction) &&
+                   report_reads(r, &transaction);
     free_transaction(&transaction);
     return is_read;
 }
@@ -253,7 +260,8 @@ static bool evaluate(struct dynamo_request *r, struct transaction *transaction)
     for (size_t i = 0; i < transaction->count; i++) {
         struct access *access = &transaction->accesses[i];
         add_reason(r, &reasons, access, access_evaluate(r, access));
-        if (!work_check(r->work, &r->failure) || !check_json_size(r, REASONS_JSON_MAX)) {
+        if (!work_check(r->work, &r->failure) || !check_json_size(r, REASONS_JSON_MAX) ||
+            !request_expect_item(r->c, access->old_item.size)) {
             buf_free(&reasons.codes);
             return false;
         }
@@ -272,11 +280,8 @@ static bool write_items(struct dynamo_request *r, struct transaction *transactio
     if (r->failure.code != NULL || !accesses_load(r, transaction->accesses, transaction->count) ||
         !is_known)
         return false;
-    if (is_repeat) {
-        count_reads(transaction);
-        capacity_report(r, CAPACITY_OF_READ_TRANSACTION);
-        return true;
-    }
+    if (is_repeat)
+        return report_reads(r, transaction);
     if (!evaluate(r, transaction) || !check_size(r, transaction) ||
         !accesses_store(r, transaction->accesses, transaction->count,
                         CAPACITY_OF_WRITE_TRANSACTION))

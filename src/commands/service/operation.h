@@ -48,6 +48,17 @@ bool service_permits_key(struct call *c, struct bytes name, uint32_t key_flags);
  * action that writes, or is part of a transaction or script, never waits. */
 MUST_USE bool service_begin_large_read(struct call *c);
 
+/* To be called before each part of an action that may take long in all. The unit is that of
+ * call_expect_work. After each slice of work, the task waits for the next turn, and keeps its
+ * shard. So objects that the call has found are invalid afterwards. Returns false if it is aborted.
+ */
+MUST_USE static inline bool service_expect_work(struct call *c, uint64_t work)
+{
+    if (work > 0 && !c->is_aborted)
+        c->env->expect_service_work(c, work);
+    return !c->is_aborted;
+}
+
 /* Like call_find_again, but aborts a request of one shard if it may not use the key. */
 const struct object *service_find_key(struct call *c, struct bytes key);
 

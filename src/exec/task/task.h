@@ -82,6 +82,7 @@ struct task {
     const char *lost_text;   /* the error that the client gets after an abort; NULL: a redirect */
     /* Position in the ring of unapplied changes where the changes of the task start. */
     uint64_t changes_from;
+    uint64_t slice_work;  /* of service_expect_work, since it has last suspended the task */
     uint32_t shard_count; /* when the task began; it uses no shard that is added later */
     /* For each of these shards, the newest entry that the reply depends on. Index 0: none. */
     struct exec_gate gates[];
