@@ -6,6 +6,7 @@ import contextlib
 import itertools
 import json
 import threading
+import time
 
 import pytest
 
@@ -176,6 +177,21 @@ def test_the_number_of_tables_and_the_size_of_their_definitions_have_limits():
         replies = client.pipeline(*[create(at) for at in range(2000, 4601 - count)])
         same([isinstance(reply, Error) for reply in replies], [False] * (2600 - count) + [True])
         assert b"2500 tables" in replies[-1]
+
+
+@pytest.mark.soak
+def test_items_expire_within_a_minute_if_all_tables_have_a_time_to_live():
+    names, lifetime = [f"table{at}" for at in range(2500)], {"Enabled": True, "AttributeName": "t"}
+    with DynamoServer() as server, server.dynamo() as dynamo, server.client() as client:
+        replies = client.pipeline(*[command for name in names for command in (
+            action("CreateTable", **table_definition(name, "p:N")),
+            action("UpdateTimeToLive", TableName=name, TimeToLiveSpecification=lifetime))])
+        assert not any(isinstance(reply, Error) for reply in replies)
+        tables = [Table(dynamo, name) for name in names[::833]]
+        for _ in range(2):  # The second items arrive after a round, and wait for the whole pause.
+            for table in tables:
+                table.put(p=1, t=int(time.time()) - 1)
+            wait_for(lambda: not any(table.get(p=1) for table in tables), 60, "the expiry")
 
 
 def test_the_number_of_streams_has_a_limit():

@@ -138,10 +138,16 @@ def test_a_full_disk_refuses_new_items_but_not_reads_and_deletions():
         table = dynamo.create("items", "p:N", by_g=("g:N",))
         table.fill({"p": number, "g": 1} for number in range(3))
         table.put(p=7, large="x" * 5000)
+        wide = dynamo.create("wide", "p:N", **{f"by_{n}": ("g:N",) for n in range(20)})
         refuse_writes(server.nodes)
-        returning = dict(Key=item(p=7), ReturnValues="ALL_OLD", invocation="r")
-        same(table("DeleteItem", **returning), {"Attributes": item(p=7, large="x" * 5000)})
-        same(table.error("DeleteItem", **returning).status, 500)
+        for returning in (dict(ReturnValues="ALL_OLD"),
+                          dict(ConditionExpression="attribute_not_exists(p)",
+                               ReturnValuesOnConditionCheckFailure="ALL_OLD")):
+            same(table.error("DeleteItem", Key=item(p=7), **returning, invocation="r").status, 503)
+        same(table.get(p=7)["large"], "x" * 5000)
+        table("DeleteItem", Key=item(p=7))
+        first, again = (wide("DeleteTable", invocation="w") for _ in range(2))
+        assert first == again and len(json.dumps(first)) > 5000
         same(table.error("PutItem", Item=item(p=9)).status, 503)
         table("DeleteItem", Key=item(p=0), invocation="d")
         same(len(table.scan(IndexName="by_g")), 2)

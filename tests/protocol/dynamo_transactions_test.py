@@ -5,8 +5,8 @@ import concurrent.futures
 import pytest
 
 from aws import retried
-from dynamo import (CONDITION_FAILED, NOT_FOUND, DynamoCluster, DynamoError, Table, client_of,
-                    expressions, item, plain, table_definition)
+from dynamo import (CONDITION_FAILED, INVALID, NOT_FOUND, DynamoCluster, DynamoError, Table,
+                    client_of, expressions, item, plain, table_definition)
 from dynamo_cases import OK, check, check_requests, client_of_shared
 from quoin import free_port, same
 
@@ -204,6 +204,28 @@ def test_a_retry_gets_the_first_answer_and_changes_nothing(dynamo):
     for number in range(1, len(calls)):
         same(answer(number), first[number])
     same(table.scan(), [])
+
+
+@pytest.mark.parametrize("new_keys", [(), ("p:N", "s:N"), ("q:N",), ("p:S",)], ids="-".join)
+def test_a_retry_gets_the_first_answer_after_its_table_was_deleted(dynamo, new_keys):
+    dynamo.create("one", "p:N")
+    calls = [call for n in range(0, 24, 3) for call in (
+        ("UpdateItem", {**add(n, 1)["Update"], "ReturnValues": "ALL_NEW", "invocation": f"u{n}"}),
+        ("BatchWriteItem", {"RequestItems": {"one": [{"PutRequest": {"Item": item(p=n + 1)}}]},
+                            "invocation": f"b{n}"}),
+        ("TransactWriteItems", {"TransactItems": [add(n + 2, 1)], "invocation": f"t{n}"}),
+        ("TransactWriteItems", {"TransactItems": [add(n, 1)],
+                                "ClientRequestToken": f"{n} {new_keys}"}))]
+    answers = [dynamo(action, **members) for action, members in calls]
+    dynamo("DeleteTable", TableName="one")
+    if new_keys:
+        dynamo.create("one", *new_keys)
+    same([dynamo(action, **members) for action, members in calls], answers)
+    codes = [dynamo.error(action, **{**members, "invocation": "new", **(
+        {"ClientRequestToken": "new"} if "ClientRequestToken" in members else {})}).code
+        for action, members in calls[:4]]
+    same(codes, [INVALID] * 2 + ["TransactionCanceledException"] * 2 if new_keys
+         else [NOT_FOUND] * 4)
 
 
 def test_a_retry_gets_an_answer_of_megabytes(dynamo):

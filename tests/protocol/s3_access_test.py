@@ -437,5 +437,8 @@ def test_a_full_disk_refuses_new_objects_and_gets_the_room_of_deleted_ones_at_on
         refuse_writes(server.nodes)  # This may move the leadership.
         wait_for(lambda: sum(int(node.info()["s3_pieces_freed"]) for node in server.nodes) == 3,
                  what="the sweep")
+        first, again = (bucket("POST", "", deletion(map(str, range(1000))), query={"delete": ""},
+                               invocation="many") for _ in range(2))
+        same((again.body, len(texts(first, "Key"))), (first.body, 1000))
         check_requests(bucket, [("PUT k", "503 ServiceUnavailable"), ("GET kept", 200),
                                 ("GET ", 200), ("DELETE kept", 204), ("DELETE ", 204)])

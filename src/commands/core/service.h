@@ -18,6 +18,8 @@ struct service {
     /* Its actions that only read, and its queries, change nothing, not even by finding an expired
      * key or element. So these actions share their locks. */
     bool has_pure_reads;
+    /* On a full disk, its writes have small replies or are refused. So ONCE stores all of them. */
+    bool limits_replies_on_full_disk;
     /* What an action may do with other keys (commands/service/operation.h); each ends with NULL. */
     const struct service_operation *const *queries, *const *orders;
     const char *definitions_full_error; /* for DEFINITIONS_SIZE_MAX; NULL: it has no definitions */

@@ -250,8 +250,10 @@ static bool check_updated_names(const struct access *access, struct dynamo_failu
 bool access_resolve(struct dynamo_request *r, struct access *access)
 {
     access->used = request_table_of_items(r, access->table_name, needed_permissions(r, access));
-    if (access->used == NULL || !make_key(access, &r->failure))
+    if (access->used == NULL || !make_key(access, &r->failure)) {
+        r->may_have_lost_table |= access->violates_schema;
         return false;
+    }
     const struct dynamo_table *table = &access->used->table;
     if (access->kind == ACCESS_GET)
         return access_check_paths(table, access->expressions, EXPRESSION_PROJECTION, &r->failure);

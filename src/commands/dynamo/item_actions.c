@@ -47,15 +47,23 @@ static bool evaluate(struct dynamo_request *r, struct access *access)
     return false;
 }
 
+/* A token stores the answer, so a deletion that returns a large item makes no room. */
+static bool check_room_for_answer(struct dynamo_request *r)
+{
+    enum { FULL_DISK_ANSWER_MAX = 4096 };
+    return call_check_disk_room(r->c, r->out.size <= FULL_DISK_ANSWER_MAX);
+}
+
 static bool write_item(struct dynamo_request *r, enum access_kind kind)
 {
     struct access access = access_of_members(r, kind, r->root);
-    bool is_written = accesses_prepare(r, &access, 1) &&
+    bool has_passed = accesses_prepare(r, &access, 1) &&
                       request_check_route(r, buf_bytes(&access.key)) &&
-                      accesses_load(r, &access, 1) && evaluate(r, &access) &&
-                      accesses_store(r, &access, 1, CAPACITY_OF_TABLE);
-    if (is_written && member(r, r->root, "ReturnValues") != NULL)
+                      accesses_load(r, &access, 1) && evaluate(r, &access);
+    if (has_passed && member(r, r->root, "ReturnValues") != NULL)
         report_values(r, &access);
+    bool is_written =
+        check_room_for_answer(r) && has_passed && accesses_store(r, &access, 1, CAPACITY_OF_TABLE);
     accesses_fini(&access, 1);
     return is_written;
 }

@@ -35,6 +35,7 @@ const struct service dynamo_service = {
     .actions = dynamo_actions,
     .checks_permissions = true,
     .has_pure_reads = true, /* Reads find no tokens, and no records that have expired. */
+    .limits_replies_on_full_disk = true,
     .queries = queries,
     .orders = orders,
     .definitions_full_error = "DYNAMO LimitExceededException The definitions and tags of all "

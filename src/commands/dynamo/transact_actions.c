@@ -269,11 +269,27 @@ static bool evaluate(struct dynamo_request *r, struct transaction *transaction)
     return end_reasons(r, &reasons);
 }
 
+/* The retry of a transaction succeeds also if one of its tables was deleted since. */
+static bool is_repeat_without_table(struct dynamo_request *r, struct transaction *transaction)
+{
+    bool is_repeat = false;
+    if (!r->may_have_lost_table || member_text(r, r->root, "ClientRequestToken").size == 0)
+        return false;
+    const struct dynamo_failure failure = r->failure;
+    if (!check_token(r, transaction, &is_repeat) || !is_repeat) {
+        r->failure = failure;
+        return false;
+    }
+    response_begin_details(r); /* without the reasons */
+    return true;
+}
+
 static bool write_items(struct dynamo_request *r, struct transaction *transaction)
 {
     bool is_repeat = false;
-    if (!list_writes(r, transaction->accesses) || !prepare(r, transaction) ||
-        !check_size(r, transaction))
+    if (!list_writes(r, transaction->accesses) || !prepare(r, transaction))
+        return is_repeat_without_table(r, transaction);
+    if (!check_size(r, transaction))
         return false;
     /* The token and the items are queried in the same round. */
     bool is_known = check_token(r, transaction, &is_repeat);

@@ -139,6 +139,7 @@ const struct service s3_service = {
     .actions = s3_actions,
     .checks_permissions = true,
     .has_pure_reads = true, /* No key has an expiry. */
+    .limits_replies_on_full_disk = true,
     .queries = queries,
     .orders = orders,
     .definitions_full_error =

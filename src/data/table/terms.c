@@ -215,6 +215,12 @@ void table_append_note(struct buf *out, enum table_note note, uint16_t slot, str
     buf_append(out, name);
 }
 
+bool table_key_is_note(struct bytes key, enum table_note note)
+{
+    return key.size > TABLE_ID_SIZE + SPREAD_SIZE && table_id_of_key(key) == 0 &&
+           key.data[TABLE_ID_SIZE + SPREAD_SIZE] == note;
+}
+
 void table_append_note_of_table(struct buf *out, enum table_note note, uint32_t table)
 {
     uint8_t id[TABLE_ID_SIZE];

@@ -62,4 +62,5 @@ enum table_note {
 };
 
 void table_append_note(struct buf *out, enum table_note note, uint16_t slot, struct bytes name);
+bool table_key_is_note(struct bytes key, enum table_note note); /* Accepts any bytes. */
 void table_append_note_of_table(struct buf *out, enum table_note note, uint32_t table); /* slot 0 */

@@ -232,6 +232,13 @@ static int64_t end_of_token_ms(const struct exec_shard *es, const struct request
     return (int64_t)(es->now_us / 1000 + (NODE_MUTANT(tokens_expire_early) ? 1000 : ttl_ms));
 }
 
+static bool lacks_disk_room(const struct exec *exec, const struct request *request, size_t size)
+{
+    const struct service *service = request->command->service;
+    return exec->env.write_refusal != NULL && size > ONCE_FULL_DISK_REPLY_MAX &&
+           (service == NULL || !service->limits_replies_on_full_disk);
+}
+
 static void store_reply(struct exec_shard *es, const struct request *request, struct call *c,
                         const struct once_reply *once)
 {
@@ -241,10 +248,9 @@ static void store_reply(struct exec_shard *es, const struct request *request, st
         open_entry_begin(es);
     }
     ASSERT(cache->is_open && exec_leads(es));
-    bool is_kept =
-        once->stored.size <= reply_size_max(es->exec, request) && !once->bound.is_exceeded;
-    if (es->exec->env.write_refusal != NULL && once->stored.size > ONCE_FULL_DISK_REPLY_MAX)
-        is_kept = false;
+    bool is_kept = once->stored.size <= reply_size_max(es->exec, request) &&
+                   !once->bound.is_exceeded &&
+                   !lacks_disk_room(es->exec, request, once->stored.size);
     struct buf value = {0};
     digest_request(es->exec, request, buf_extend(&value, DIGEST_SIZE));
     buf_append_u8(&value, is_kept ? ONCE_STORED : ONCE_TOO_LARGE);

@@ -20,7 +20,8 @@ enum {
     /* The same for a write of a service, whose port cannot return this error to an SDK. Each
      * service keeps the replies of its writes below this size. */
     ONCE_SERVICE_REPLY_MAX = 32 << 20,
-    /* The same while writes are refused. A delete that returns its value must still make room. */
+    /* The same while writes are refused, unless the service has limits_replies_on_full_disk. A
+     * delete that returns its value must still make room. */
     ONCE_FULL_DISK_REPLY_MAX = 4096,
 };
 

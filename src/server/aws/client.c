@@ -5,6 +5,7 @@
 #include "base/util/endian.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
+#include "exec/state/state.h"
 #include "server/aws/internal.h"
 #include "server/aws/routing.h"
 #include "server/gateway/gateway_session.h"
@@ -99,7 +100,9 @@ static void handle_reply(void *owner, struct bytes reply)
         return;
     }
     buf_clear(&client->correction);
-    if (service->find_correction != NULL && client->correction_count++ < CORRECTIONS_MAX)
+    if (service->find_correction != NULL &&
+        client->correction_count++ <
+            CORRECTIONS_MAX + server_sessions(client->aws->server)->exec->shard_count)
         buf_append(&client->correction, service->find_correction(reply));
     if (client->correction.size == 0)
         respond(client, reply);

@@ -46,7 +46,7 @@ struct aws_client {
     int64_t verified_s; /* when the signature was first found valid, since 1970; 0: not yet */
     struct aws_call call;
     bool has_hung_up;
-    int correction_count;
+    uint32_t correction_count;
     struct buf correction;
     char token[AWS_TOKEN_SIZE];
     /* Each is empty, or has an error of aws_refuse. An error of the login takes precedence. */

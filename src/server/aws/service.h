@@ -117,7 +117,8 @@ struct aws_service {
                    struct buf *error);
 
     /* Returns a part of the reply if it is an error that asks for another varying argument. The
-     * request is then decoded and executed again, a few times at most. May be NULL. */
+     * request is then decoded and executed again, at most a few times more than there are shards.
+     * May be NULL. */
     struct bytes (*find_correction)(struct bytes reply);
 
     /* `reply` is in RESP3. It may come from another node, so it may be any bytes (L11). Returns
