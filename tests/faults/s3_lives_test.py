@@ -144,7 +144,7 @@ def test_a_follower_gets_the_buckets_by_a_snapshot_and_then_serves_and_sweeps_th
         files.use(nodes.s3(3)).check(nodes.s3(3))
         same(buckets_of(files), ["files"])
         files.delete_all()
-        wait_for_size(nodes[3], MIB + 5000)  # The former object of two pieces has its grace.
+        wait_for_size(nodes[3], Files.PIECES_SIZE)  # Former objects keep their pieces.
 
 
 @pytest.mark.parametrize("is_spread", [False, True])
@@ -163,7 +163,7 @@ def test_objects_work_with_cluster_enabled(is_spread):
         files.check(nodes.s3(3))
         files.delete_all()
         files.bucket("DELETE")
-        wait_for_size(nodes[1], MIB + 5000)
+        wait_for_size(nodes[1], Files.PIECES_SIZE)
 
 
 @pytest.mark.soak
@@ -222,7 +222,7 @@ def test_a_restore_into_other_shards_has_whole_objects_and_deletes_the_pieces_of
             files.check(other.s3())
             files.use(other.s3()).complete_upload().check(other.s3())
             files.delete_all()
-            wait_for_size(other, MIB + 5000)
+            wait_for_size(other, Files.PIECES_SIZE + sum(map(len, files.parts)))
 
 
 def test_a_restore_spreads_the_objects_of_a_cluster_that_had_them_in_its_first_shard():

@@ -128,7 +128,7 @@ def test_slow_uploads_store_their_bytes_early_and_complete_correctly(has_tls):
 
 
 @pytest.mark.parametrize("has_tls", [pytest.param(False, marks=pytest.mark.soak), True])
-def test_slow_downloads_read_their_bytes_again_and_complete_correctly(has_tls):
+def test_slow_downloads_read_their_bytes_again_also_after_an_overwrite(has_tls):
     count = 500 if OPTIONS.soak else 120
     bodies = {"one": BODY[:MIB], "two": BODY[5:MIB + 300_000]}
     keys = [list(bodies)[at % 2] for at in range(count)]
@@ -138,6 +138,8 @@ def test_slow_downloads_read_their_bytes_again_and_complete_correctly(has_tls):
             bucket.put(key, body)
         readers = [stack.enter_context(Receiving(connect(), f"files/{key}")) for key in keys]
         assert body_memory(server) > 40 * MIB
+        for key in bodies:
+            bucket.put(key, b"newer")
         for size in 1, 200_001:
             for reader in readers:
                 reader.receive(size)

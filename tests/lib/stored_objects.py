@@ -58,6 +58,7 @@ class Files:
     an open upload."""
 
     SIZES = [0, 10, 3000, 64 << 10, (64 << 10) + 1, MIB + 5000]
+    PIECES_SIZE = sum(SIZES[-2:])
 
     def __init__(self, s3, name="files"):
         self.name, self.objects, self.upload = name, {}, None

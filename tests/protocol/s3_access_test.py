@@ -433,7 +433,7 @@ def test_a_full_disk_refuses_new_objects_and_gets_the_room_of_deleted_ones_at_on
         bucket.put("large", bytes(MIB + 1))
         bucket.put("kept")
         check_requests(bucket, [("DELETE small", 204), ("DELETE large", 204)])
-        same(server.total("s3_pieces_freed"), 1)
+        same(server.total("s3_pieces_freed"), 0)
         refuse_writes(server.nodes)  # This may move the leadership.
         wait_for(lambda: sum(int(node.info()["s3_pieces_freed"]) for node in server.nodes) == 3,
                  what="the sweep")

@@ -142,24 +142,9 @@ void s3_retire_parts(struct call *c, struct bytes name, struct bytes parts, int6
     buf_free(&key);
 }
 
-static void delete_piece(struct call *c, struct bytes name, const struct s3_part *part,
-                         uint64_t number)
-{
-    struct buf key = {0};
-    s3_append_piece_key(&key, name, part->id, (uint32_t)number);
-    if (call_delete(c, buf_bytes(&key)))
-        call_count(c, COUNTER_PIECES_FREED);
-    buf_free(&key);
-}
-
 void s3_retire_object(struct call *c, struct bytes name, const struct s3_record *old)
 {
-    if (!record_has_one_piece(old)) {
-        s3_retire_parts(c, name, old->parts, c->now_ms + S3_GRACE_MS);
-        return;
-    }
-    const struct s3_part part = part_at(old->parts, 0);
-    delete_piece(c, name, &part, 0);
+    s3_retire_parts(c, name, old->parts, c->now_ms + S3_GRACE_MS);
 }
 
 /* ---- the sweep ---- */
@@ -212,6 +197,16 @@ static void answer_due(struct call *c, struct bytes key, struct bytes data, stru
 }
 
 const struct service_operation s3_due_query = {"due", answer_due};
+
+static void delete_piece(struct call *c, struct bytes name, const struct s3_part *part,
+                         uint64_t number)
+{
+    struct buf key = {0};
+    s3_append_piece_key(&key, name, part->id, (uint32_t)number);
+    if (call_delete(c, buf_bytes(&key)))
+        call_count(c, COUNTER_PIECES_FREED);
+    buf_free(&key);
+}
 
 /* Deletes from the end. Each piece is cold, and holds the shard while its head is read. */
 static void delete_last_pieces(struct call *c, struct bytes name, struct buf *parts)

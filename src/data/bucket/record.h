@@ -71,7 +71,7 @@ static inline uint64_t piece_count(uint64_t size)
 
 bool record_is_multipart(const struct s3_record *record);
 
-/* Such an object is read together with its record, so its piece needs no grace period. */
+/* Such an object is read together with its record. */
 static inline bool record_has_one_piece(const struct s3_record *record)
 {
     return part_count(record->parts) == 1 && piece_count(record->size) == 1;
