@@ -20,6 +20,7 @@ enum { REQUEST_SIZE = 2 + 2 * SAMPLE_CHANGE_SIZE, REQUESTS_MAX = 32, SETUP_SAMPL
 #define CONTENT      "0123456789abcdefghijklmnopqrstuvwxyz"
 #define CONTENT_ETAG "e9b1713db620f1e3a14b6812de523f4b"
 #define CHUNKED      "Transfer-Encoding: chunked\r\n"
+#define WITH_CRC     "x-amz-checksum-crc32: /bVTfQ==\r\n"
 #define IN_CHUNKS    "24\r\n" CONTENT "\r\n0\r\n\r\n"
 #define TAG          "<Tag><Key>k</Key><Value>v</Value></Tag>"
 
@@ -33,10 +34,10 @@ static const struct sample {
     {"PUT /one?cors", "", "<CORSConfiguration><CORSRule><AllowedMethod>GET</AllowedMethod>"
      "<AllowedOrigin>*</AllowedOrigin></CORSRule></CORSConfiguration>"},
     {"PUT /one/d/a", CHUNKED "x-amz-tagging: k=v&l=%20\r\nx-amz-meta-m: v\r\nIf-None-Match: *\r\n"
-     "Content-Encoding: gzip\r\nx-amz-sdk-checksum-algorithm: CRC32C\r\n", IN_CHUNKS},
+     "Content-Encoding: gzip\r\nx-amz-sdk-checksum-algorithm: CRC32\r\n" WITH_CRC, IN_CHUNKS},
     {"POST /one/m?uploads", "x-amz-checksum-algorithm: CRC32\r\nx-amz-checksum-type: COMPOSITE\r\n",
      ""},
-    {"PUT /one/m?uploadId=@&partNumber=1", CHUNKED, IN_CHUNKS},
+    {"PUT /one/m?uploadId=@&partNumber=1", CHUNKED WITH_CRC, IN_CHUNKS},
 
     {"GET /one/d/a", "x-amz-checksum-mode: ENABLED\r\nOrigin: o\r\n", ""},
     {"GET /one/d/a", "Range: bytes=0-99\r\nIf-Range: " CONTENT_ETAG "\r\n"

@@ -206,6 +206,7 @@ def test_a_wrong_digest_stores_nothing(bucket, size):
     check(lambda headers: bucket.put("k", b"", headers), [
         ({"Content-MD5": "AA=="}, "400 InvalidDigest"),
         ({"x-amz-content-sha256": "0"}, BAD_ARGUMENT),
+        ({"x-amz-sdk-checksum-algorithm": "CRC32"}, BAD_REQUEST),
         ({**checksum_header("CRC32", b""), **checksum_header("SHA1", b"")}, BAD_REQUEST)])
     same(bucket.get("k"), b"old")
 
@@ -303,19 +304,27 @@ def test_the_checksums_of_parts_are_joined(bucket, algorithm, kind):
     upload = bucket.begin_upload("k", {"x-amz-checksum-algorithm": algorithm,
                                        "x-amz-checksum-type": kind})
     [name], element = checksum_header(algorithm, b""), f"Checksum{algorithm}"
-    check_headers(upload.put(1, PARTS[0]), checksum_header(algorithm, PARTS[0]))
-    check(lambda used: upload.put(2, PARTS[1], checksum_header(used, PARTS[1])),
-          [("SHA1", BAD_REQUEST), (algorithm, 200)])
+    first = checksum_header(algorithm, PARTS[0])
+    check_headers(upload.put(1, PARTS[0], first if kind == "COMPOSITE" else {}), first)
+    check(lambda used: upload.put(2, PARTS[1], checksum_header(used, PARTS[1]) if used else {}),
+          [(None, BAD_REQUEST if kind == "COMPOSITE" else 200), ("SHA1", BAD_REQUEST),
+           (algorithm, 200)])
     of_parts = [checksum(algorithm, part) for part in PARTS]
     same(texts(upload("GET"), element), of_parts)
     joined = (checksum(algorithm, DATA) if kind == "FULL_OBJECT" else
               checksum(algorithm, b"".join(map(base64.b64decode, of_parts))) + "-2")
-    check(lambda part: upload("POST", xml("CompleteMultipartUpload", {"Part": part})),
-          [({"PartNumber": 2, "ETag": upload.etags[2], element: of_parts[0]}, BAD_PART)])
-    other_kind = "COMPOSITE" if kind == "FULL_OBJECT" else "FULL_OBJECT"
-    check(lambda headers: upload.complete(headers=headers),
+    bare = [{"PartNumber": number, "ETag": upload.etags[number]} for number in (1, 2)]
+    listed = [{**part, element: value} for part, value in zip(bare, of_parts)]
+
+    def complete(parts, headers=()):
+        return upload("POST", xml("CompleteMultipartUpload", {"Part": parts}), headers)
+    check(complete, [({**bare[0], element: of_parts[1]}, BAD_PART)])
+    if kind == "COMPOSITE":
+        check(complete, [([listed[0], bare[1]], BAD_REQUEST), (listed[1], "400 InvalidPartOrder")])
+    parts, other_kind = (listed, "FULL_OBJECT") if kind == "COMPOSITE" else (bare, "COMPOSITE")
+    check(lambda headers: complete(parts, headers),
           [({name: of_parts[0]}, BAD_DIGEST), ({"x-amz-checksum-type": other_kind}, BAD_DIGEST)])
-    result = tree(upload.complete(headers={name: joined, "x-amz-checksum-type": kind}))
+    result = tree(complete(parts, {name: joined, "x-amz-checksum-type": kind}))
     same((result[element], result["ChecksumType"]), (joined, kind))
     check_headers(bucket("HEAD", "k", headers=WITH_CHECKSUM),
                   {name: joined, "x-amz-checksum-type": kind})

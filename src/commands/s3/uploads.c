@@ -168,6 +168,22 @@ static bool check_order(struct call *c, struct bytes wanted)
     return wanted.size > 0 || s3_fail(c, "MalformedXML", "");
 }
 
+/* These rules are those of Amazon ("CompletedPart" in its API reference). */
+static bool check_composite_parts(struct call *c, struct bytes wanted)
+{
+    for (size_t i = 0; i < part_count(wanted); i++) {
+        const struct s3_part part = part_at(wanted, i);
+        if (part.number != i + 1)
+            return s3_fail(c, "InvalidPartOrder",
+                           "With a composite checksum, the parts must be numbered from 1 on, "
+                           "without gaps.");
+        if (part.checksum.algorithm == CHECKSUM_NONE)
+            return s3_fail(c, "InvalidRequest",
+                           "With a composite checksum, the request needs that of each part.");
+    }
+    return true;
+}
+
 static bool choose_parts(struct call *c, struct completion *own)
 {
     struct bytes parts = own->upload.record.parts;
@@ -270,6 +286,8 @@ static void reply_object(struct call *c, const struct s3_record *object)
 /* A failed condition leaves the upload open. */
 static void complete_open_upload(struct call *c, struct completion *own)
 {
+    if (own->upload.record.checksum.is_composite && !check_composite_parts(c, own->wanted.parts))
+        return;
     if (!choose_parts(c, own) || !check_size(c, &own->object) || !check_checksum(c, own))
         return;
     const char *failure = s3_judge_conditions(&own->old, c->argv[4], c->argv[5]);

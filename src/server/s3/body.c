@@ -7,6 +7,7 @@
 #include "data/bucket/record.h"
 
 #define CHECKSUM_PREFIX "x-amz-checksum-"
+#define SDK_ALGORITHM   "x-amz-sdk-checksum-algorithm"
 
 static bool decode_exactly(struct bytes base64, uint8_t *out, size_t size)
 {
@@ -114,7 +115,7 @@ static bool read_checksum_headers(struct body *body, const struct s3_request *re
     struct bytes trailer = s3_header(request, "x-amz-trailer");
     enum checksum_algorithm named = CHECKSUM_NONE;
     if (!body_read_checksum(request, &body->checksum, error) ||
-        !body_read_algorithm(request, "x-amz-sdk-checksum-algorithm", &named, error))
+        !body_read_algorithm(request, SDK_ALGORITHM, &named, error))
         return false;
     body->has_checksum = body->checksum.algorithm != CHECKSUM_NONE;
     body->awaits_trailer = trailer.data != NULL;
@@ -125,9 +126,13 @@ static bool read_checksum_headers(struct body *body, const struct s3_request *re
             "x-amz-trailer must name the only checksum of a body with the framing aws-chunked.");
     if (body->awaits_trailer)
         body->checksum.algorithm = algorithm_of_header(trailer);
-    if (body->checksum.algorithm == CHECKSUM_NONE)
-        body->checksum.algorithm = named;
-    return true;
+    if (body->checksum.algorithm != CHECKSUM_NONE)
+        return true;
+    /* A presigned URL may name the algorithm, although its signer did not have the body. */
+    body->checksum.algorithm = named;
+    return http_request_header(request->http, SDK_ALGORITHM).data == NULL ||
+           aws_refuse(error, "InvalidRequest",
+                      SDK_ALGORITHM " needs a header with the checksum, or x-amz-trailer.");
 }
 
 bool body_begin(struct body *body, const struct s3_request *request,

@@ -452,7 +452,17 @@ static bool begin_input(struct upload *upload)
     return add_input(upload, x->request.http->body);
 }
 
-/* A part has the checksum of its upload. */
+/* A part has the checksum of its upload. For a composite one, the client must send it. */
+static bool choose_checksum_of_part(struct upload *upload, const struct checksum *whole)
+{
+    struct exchange *x = upload->x;
+    if (whole->is_composite && !is_copy(upload) && x->body.checksum.algorithm == CHECKSUM_NONE)
+        return aws_refuse(&x->error, "InvalidRequest",
+                          "Each part of this upload needs a checksum of the algorithm %s.",
+                          checksum_name(whole->algorithm));
+    return body_choose_checksum(&x->body, whole->algorithm, &x->error);
+}
+
 static bool end_check(struct exchange *x, struct bytes reply)
 {
     struct upload *upload = x->flow;
@@ -460,8 +470,7 @@ static bool end_check(struct exchange *x, struct bytes reply)
     struct bytes encoded;
     return resp_read_bulk(&reply, &encoded) &&
            (upload->part_number == 0 || s3_record_decode(&record, encoded)) &&
-           body_choose_checksum(&x->body, record.checksum.algorithm, &x->error) &&
-           begin_input(upload);
+           choose_checksum_of_part(upload, &record.checksum) && begin_input(upload);
 }
 
 static bool read_head(struct upload *upload)

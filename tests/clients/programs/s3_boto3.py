@@ -40,7 +40,8 @@ def use_objects(s3):
 def use_parts(s3):
     data, copy = os.urandom(PART_SIZE + 1), io.BytesIO()
     parts = TransferConfig(multipart_threshold=PART_SIZE, multipart_chunksize=PART_SIZE)
-    s3.upload_fileobj(io.BytesIO(data), "files", "large", Config=parts)
+    composite = {"ChecksumAlgorithm": "CRC32"}
+    s3.upload_fileobj(io.BytesIO(data), "files", "large", composite, Config=parts)
     s3.copy({"Bucket": "files", "Key": "large"}, "files", "copy", Config=parts)
     s3.download_fileobj("files", "copy", copy, Config=parts)
     assert copy.getvalue() == data
