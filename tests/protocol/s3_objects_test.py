@@ -322,10 +322,16 @@ def test_the_checksums_of_parts_are_joined(bucket, algorithm, kind):
     if kind == "COMPOSITE":
         check(complete, [([listed[0], bare[1]], BAD_REQUEST), (listed[1], "400 InvalidPartOrder")])
     parts, other_kind = (listed, "FULL_OBJECT") if kind == "COMPOSITE" else (bare, "COMPOSITE")
-    check(lambda headers: complete(parts, headers),
-          [({name: of_parts[0]}, BAD_DIGEST), ({"x-amz-checksum-type": other_kind}, BAD_DIGEST)])
-    result = tree(complete(parts, {name: joined, "x-amz-checksum-type": kind}))
-    same((result[element], result["ChecksumType"]), (joined, kind))
+    for _ in range(2):  # The finished object answers the second round.
+        check(lambda headers: complete(parts, headers), [
+            ({name: of_parts[0]}, BAD_DIGEST), ({"x-amz-checksum-type": other_kind}, BAD_DIGEST),
+            (checksum_header("SHA1", b""), BAD_REQUEST),
+            ({"x-amz-mp-object-size": "1"}, BAD_REQUEST)])
+        result = tree(complete(parts, {name: joined, "x-amz-checksum-type": kind,
+                                       "x-amz-mp-object-size": str(len(DATA))}))
+        same((result[element], result["ChecksumType"]), (joined, kind))
+    check(complete, [([listed[0], {**listed[1], **other}], NO_UPLOAD)
+                     for other in ({"PartNumber": 3}, {element: of_parts[0]})])
     check_headers(bucket("HEAD", "k", headers=WITH_CHECKSUM),
                   {name: joined, "x-amz-checksum-type": kind})
     if kind == "COMPOSITE":

@@ -242,23 +242,31 @@ static bool join_checksums(struct s3_record *object)
     return has_all;
 }
 
-static bool check_checksum(struct call *c, struct completion *own)
+static bool refuse_algorithm(struct call *c)
 {
-    const struct checksum *wanted = &own->wanted.checksum;
+    return s3_fail(c, "InvalidRequest",
+                   "The upload or one of its parts has another algorithm of checksums.");
+}
+
+static bool make_checksum(struct call *c, struct completion *own)
+{
+    const struct checksum *of_upload = &own->upload.record.checksum;
     struct checksum *whole = &own->object.checksum;
-    *whole = own->upload.record.checksum.algorithm != CHECKSUM_NONE ? own->upload.record.checksum
-                                                                    : *wanted;
-    if (whole->algorithm == CHECKSUM_NONE)
-        return true;
-    if (!join_checksums(&own->object) ||
-        (wanted->algorithm != CHECKSUM_NONE && wanted->algorithm != whole->algorithm))
-        return s3_fail(c, "InvalidRequest",
-                       "The upload or one of its parts has another algorithm of checksums.");
-    struct bytes type = pair_find(own->wanted.headers, BYTES_LITERAL(S3_CHECKSUM_TYPE));
-    if (type.data != NULL &&
+    *whole = of_upload->algorithm != CHECKSUM_NONE ? *of_upload : own->wanted.checksum;
+    return whole->algorithm == CHECKSUM_NONE || join_checksums(&own->object) || refuse_algorithm(c);
+}
+
+static bool check_checksum(struct call *c, const struct s3_record *wanted,
+                           const struct checksum *whole)
+{
+    bool has_value = wanted->checksum.algorithm != CHECKSUM_NONE;
+    if (has_value && wanted->checksum.algorithm != whole->algorithm)
+        return refuse_algorithm(c);
+    struct bytes type = pair_find(wanted->headers, BYTES_LITERAL(S3_CHECKSUM_TYPE));
+    if (type.data != NULL && whole->algorithm != CHECKSUM_NONE &&
         !bytes_is_word(type, whole->is_composite ? "composite" : "full_object"))
         return s3_fail(c, "BadDigest", "The upload has another type of checksum.");
-    return wanted->algorithm == CHECKSUM_NONE || checksum_equals(wanted, whole) ||
+    return !has_value || checksum_equals(&wanted->checksum, whole) ||
            s3_fail(c, "BadDigest",
                    "The checksum you specified did not match the calculated checksum.");
 }
@@ -288,7 +296,8 @@ static void complete_open_upload(struct call *c, struct completion *own)
 {
     if (own->upload.record.checksum.is_composite && !check_composite_parts(c, own->wanted.parts))
         return;
-    if (!choose_parts(c, own) || !check_size(c, &own->object) || !check_checksum(c, own))
+    if (!choose_parts(c, own) || !check_size(c, &own->object) || !make_checksum(c, own) ||
+        !check_checksum(c, &own->wanted, &own->object.checksum))
         return;
     const char *failure = s3_judge_conditions(&own->old, c->argv[4], c->argv[5]);
     if (failure != NULL) {
@@ -306,13 +315,25 @@ static void complete_open_upload(struct call *c, struct completion *own)
 }
 
 /* So a client without an invocation id can also repeat its request, while the object exists. */
-static bool is_completed_already(const struct call *c, struct completion *own)
+static bool is_completed_already(const struct call *c, const struct completion *own)
 {
     const struct s3_record *old = &own->old.record;
-    if (!record_is_multipart(old) || !bytes_equal(c->argv[3], bytes_of(old->upload, S3_ID_SIZE)))
+    if (!record_is_multipart(old) || !bytes_equal(c->argv[3], bytes_of(old->upload, S3_ID_SIZE)) ||
+        own->wanted.parts.size != old->parts.size)
         return false;
-    join_md5s(&own->wanted);
-    return memcmp(own->wanted.md5, old->md5, MD5_SIZE) == 0;
+    for (size_t i = 0; i < part_count(old->parts); i++) {
+        const struct s3_part part = part_at(old->parts, i), wanted = part_at(own->wanted.parts, i);
+        if (!is_expected_part(&part, &wanted))
+            return false;
+    }
+    return true;
+}
+
+static void repeat_completion(struct call *c, const struct completion *own)
+{
+    const struct s3_record *object = &own->old.record;
+    if (check_size(c, object) && check_checksum(c, &own->wanted, &object->checksum))
+        reply_object(c, object);
 }
 
 void s3_complete_upload(struct call *c)
@@ -325,7 +346,7 @@ void s3_complete_upload(struct call *c)
         if (own.upload.exists && check_order(c, own.wanted.parts))
             complete_open_upload(c, &own);
         else if (!own.upload.exists && is_completed_already(c, &own))
-            reply_object(c, &own.old.record);
+            repeat_completion(c, &own);
         else
             (void)s3_fail(c, NO_SUCH_UPLOAD, "");
     }
