@@ -319,6 +319,8 @@ def test_a_password_ends_anonymous_access_and_the_default_user_can_permit_public
             return s3("GET")
         check(list_buckets, [(None, DENIED), (("any", "key"), "403 InvalidAccessKeyId"),
                              ((key[0], "wrong"), MISMATCH), (key, 200)])
+        with server.s3(key=("any", "key")) as stranger:
+            assert stranger.error("GET").message.startswith("The access key does not exist")
         s3.create("site").put("public/k", bytes(MIB + 1))
         s3("PUT", "site/private")
         s3.key = None

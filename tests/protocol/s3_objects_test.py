@@ -139,6 +139,29 @@ def test_writes_and_deletions_have_conditions(bucket):
         (("DELETE k", {"If-Match": etag(large)}), 204), (("DELETE k", {"If-Match": "*"}), NO_KEY)])
 
 
+def test_an_error_names_its_condition_its_range_or_the_source_of_its_copy(bucket):
+    own = bucket.put("k", b"123").headers["ETag"]
+    past, copy = "Sat, 01 Jan 2000 00:00:00 GMT", {"x-amz-copy-source": "bucket/k"}
+    now, of_source = bucket("HEAD", "k").headers["Last-Modified"], "x-amz-copy-source-"
+
+    def details(case):
+        found = tree(bucket.error(case[0], case[1], headers=case[2]).response)
+        return [value for name, value in found.items() if name in (
+            "Condition", "RangeRequested", "ActualObjectSize", "BucketName", "Key")]
+    check(details, [
+        *(((method, key, {**more, name: value}), [name, "bucket", "k"])
+          for method, key, more, name, value in (
+              ("GET", "k", {}, "If-Match", "a"), ("GET", "k", {}, "If-Unmodified-Since", past),
+              ("PUT", "k", {}, "If-Match", "a"), ("DELETE", "k", {}, "If-Match", "a"),
+              ("PUT", "k", {"If-Match": own}, "If-None-Match", "*"),
+              ("PUT", "x", copy, of_source + "If-None-Match", own),
+              ("PUT", "x", copy, of_source + "If-Modified-Since", now))),
+        (("GET", "k", {"Range": "bytes=3-"}), ["bytes=3-", "3", "bucket", "k"]),
+        (("PUT", "x", {"x-amz-copy-source": "bucket/a/b"}), ["bucket", "a/b"]),
+        (("PUT", "x", {"x-amz-copy-source": "none/k"}), ["none", "k"]),
+        (("PUT", "x", {**copy, "If-Match": own}), ["bucket", "x"])])
+
+
 def test_a_copy_has_the_bytes_and_either_the_old_or_the_new_attributes(bucket):
     data = DATA[:2 * MIB + 1]
     bucket.s3.create("other").put("a b?", data, {

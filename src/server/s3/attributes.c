@@ -232,6 +232,16 @@ enum verdict attributes_judge_conditions(const struct s3_request *request, const
     return CONDITIONS_HOLD;
 }
 
+const char *attributes_name_condition(const struct s3_request *request, const char *prefix,
+                                      enum verdict verdict)
+{
+    if (verdict == CONDITIONS_FAIL)
+        return find_condition(request, prefix, "if-match").data != NULL ? "If-Match"
+                                                                        : "If-Unmodified-Since";
+    return find_condition(request, prefix, "if-none-match").data != NULL ? "If-None-Match"
+                                                                         : "If-Modified-Since";
+}
+
 bool attributes_permit_range(const struct s3_request *request, const struct s3_record *record)
 {
     struct bytes version = s3_header(request, "if-range");

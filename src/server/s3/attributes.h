@@ -23,6 +23,10 @@ enum verdict { CONDITIONS_HOLD, CONDITIONS_FAIL, NOT_MODIFIED };
 enum verdict attributes_judge_conditions(const struct s3_request *request, const char *prefix,
                                          const struct s3_record *record);
 
+/* Returns the header, without the prefix, that has caused a verdict other than CONDITIONS_HOLD. */
+const char *attributes_name_condition(const struct s3_request *request, const char *prefix,
+                                      enum verdict verdict);
+
 /* Returns false if If-Range names another version of the object. */
 bool attributes_permit_range(const struct s3_request *request, const struct s3_record *record);
 

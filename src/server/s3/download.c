@@ -195,6 +195,8 @@ static bool select_range(struct exchange *x, struct source *source)
     if (source->at < source->end)
         return true;
     buf_printf(&x->headers, "Content-Range: bytes */%llu\r\n", (unsigned long long)size);
+    xml_put_text(&x->error_details, "RangeRequested", exchange_header(x, "range"));
+    xml_put_number(&x->error_details, "ActualObjectSize", size);
     return exchange_fail(x, "InvalidRange", "");
 }
 
@@ -255,7 +257,7 @@ bool s3_reply_download(struct exchange *x, struct bytes reply)
         return false;
     enum verdict verdict = attributes_judge_conditions(&x->request, "", &source->record);
     if (verdict == CONDITIONS_FAIL)
-        return exchange_fail(x, "PreconditionFailed", "");
+        return exchange_fail_condition(x, "", verdict);
     if (verdict == NOT_MODIFIED) {
         x->status = 304;
         attributes_append_validators(&x->headers, &source->record);

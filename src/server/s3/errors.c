@@ -13,7 +13,7 @@ static const struct {
     {"EntityTooLarge", 400, "Your proposed upload exceeds the maximum allowed size"},
     {"EntityTooSmall", 400, "Your proposed upload is smaller than the minimum allowed size"},
     {"InternalError", 500, "We encountered an internal error. Please try again."},
-    {"InvalidAccessKeyId", 403, "The access key does not exist."},
+    {"InvalidAccessKeyId", 403, "The access key does not exist, or its user is disabled."},
     {"InvalidArgument", 400, "An argument is not valid."},
     {"InvalidBucketName", 400, "The specified bucket is not valid."},
     {"InvalidLocationConstraint", 400, "The specified location-constraint is not valid"},
@@ -82,6 +82,8 @@ struct s3_error s3_describe_error(struct aws_error error, struct bytes authoriza
         return (struct s3_error){400, BYTES_LITERAL("InvalidRequest"),
                                  BYTES_LITERAL("The authorization mechanism you have provided is "
                                                "not supported. Please use AWS4-HMAC-SHA256.")};
+    if (bytes_equal(error.name, BYTES_LITERAL("InvalidClientTokenId")))
+        error.message = (struct bytes){0}; /* It is the wording of the other services. */
     struct s3_error result = {400, translate_name(error.name, authorization.data == NULL),
                               error.message};
     for (size_t i = 0; i < COUNT_OF(ERRORS); i++) {

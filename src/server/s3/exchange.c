@@ -23,6 +23,13 @@ bool exchange_fail(struct exchange *x, const char *code, const char *message)
     return !exchange_has_failed(x) && aws_refuse(&x->error, code, "%s", message);
 }
 
+bool exchange_fail_condition(struct exchange *x, const char *prefix, enum verdict verdict)
+{
+    buf_printf(&x->error_details, "<Condition>%s%s</Condition>", prefix,
+               attributes_name_condition(&x->request, prefix, verdict));
+    return exchange_fail(x, "PreconditionFailed", "");
+}
+
 const struct xml_node *exchange_read_xml(struct exchange *x, const char *root)
 {
     x->root = xml_read(&x->document, buf_bytes(&x->content), root);
@@ -176,6 +183,19 @@ void exchange_begin_stream(struct exchange *x, uint64_t size)
     http_begin_stream(x->start.connection, end_headers(x, ""), size);
 }
 
+static void put_subject_of_error(struct exchange *x)
+{
+    struct bytes bucket = x->request.bucket, key = x->request.key;
+    if (x->error_name.size > 0) {
+        key = buf_bytes(&x->error_name);
+        bucket = bytes_take_until(&key, '/');
+    }
+    if (bucket.size > 0)
+        xml_put_text(&x->out, "BucketName", bucket);
+    if (key.size > 0)
+        xml_put_text(&x->out, "Key", key);
+}
+
 /* Only the headers of an unsatisfiable range are kept. */
 static void make_error_response(struct exchange *x)
 {
@@ -190,10 +210,8 @@ static void make_error_response(struct exchange *x)
     xml_begin_document(&x->out, "Error");
     xml_put_text(&x->out, "Code", error.code);
     xml_put_text(&x->out, "Message", error.message);
-    if (x->request.bucket.size > 0)
-        xml_put_text(&x->out, "BucketName", x->request.bucket);
-    if (x->request.key.size > 0)
-        xml_put_text(&x->out, "Key", x->request.key);
+    buf_append(&x->out, buf_bytes(&x->error_details));
+    put_subject_of_error(x);
     xml_put_text(&x->out, "Resource", x->request.http->path);
     xml_put_string(&x->out, "RequestId", x->start.request_id);
     xml_close(&x->out, "Error");
@@ -225,6 +243,8 @@ static void end_exchange(struct exchange *x)
     body_free(&x->body);
     xml_document_free(&x->document);
     buf_free(&x->error);
+    buf_free(&x->error_details);
+    buf_free(&x->error_name);
     buf_free(&x->content);
     buf_free(&x->arguments);
     buf_free(&x->headers);
@@ -247,8 +267,18 @@ static void wake(struct exchange *x)
     transfers_run(&x->port->transfers);
 }
 
-/* A status other than OK is a failure that ONCE has stored (commands/s3/actions.h). The error of a
- * login replaces that of a request that is not decoded yet. */
+/* A status other than OK is a failure that ONCE has stored (commands/s3/actions.h). The object of a
+ * failed condition exists, so If-None-Match, which must be "*", has certainly failed. */
+static void take_refusal(struct exchange *x, struct bytes code)
+{
+    buf_printf(&x->error, "AWS %.*s%c", AWS_SHOW(code), 0);
+    if (bytes_equal(code, BYTES_LITERAL("PreconditionFailed")))
+        xml_put_string(&x->error_details, "Condition",
+                       exchange_header(x, "if-none-match").data != NULL ? "If-None-Match"
+                                                                        : "If-Match");
+}
+
+/* The error of a login replaces that of a request that is not decoded yet. */
 static void take_reply(struct exchange *x, struct bytes reply)
 {
     struct bytes rest = reply, text = resp_error_text(reply);
@@ -265,7 +295,7 @@ static void take_reply(struct exchange *x, struct bytes reply)
         return;
     } else if (resp_read(&rest, &item) && item.type == RESP_STATUS &&
                !bytes_equal(item.text, BYTES_LITERAL("OK"))) {
-        buf_printf(&x->error, "AWS %.*s%c", AWS_SHOW(item.text), 0);
+        take_refusal(x, item.text);
     } else if (x->handle_reply != NULL && !x->handle_reply(x, reply)) {
         (void)exchange_fail(x, "InternalError", "The reply of the command is not valid.");
     }

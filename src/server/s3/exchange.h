@@ -46,7 +46,9 @@ struct exchange {
     struct aws_exchange_start start;
     struct s3_request request;
     const struct s3_action *action;
-    struct buf error; /* of aws_refuse; empty: there is none */
+    struct buf error;         /* of aws_refuse; empty: there is none */
+    struct buf error_details; /* its further elements of XML */
+    struct buf error_name;    /* the object that an error names; empty: that of the request */
 
     struct body body;
     struct buf content; /* the checked body, unless the action takes it itself */
@@ -72,6 +74,9 @@ struct exchange {
 
 /* Sets the error, unless there is one. An empty message stands for the usual one. Returns false. */
 bool exchange_fail(struct exchange *x, const char *code, const char *message);
+
+/* Fails with PreconditionFailed, for this result of attributes_judge_conditions. */
+bool exchange_fail_condition(struct exchange *x, const char *prefix, enum verdict verdict);
 
 static inline bool exchange_has_failed(const struct exchange *x)
 {

@@ -114,7 +114,7 @@ bool s3_reply_attributes(struct exchange *x, struct bytes reply)
         return false;
     enum verdict verdict = attributes_judge_conditions(&x->request, "", &record);
     if (verdict == CONDITIONS_FAIL)
-        return exchange_fail(x, "PreconditionFailed", "");
+        return exchange_fail_condition(x, "", verdict);
     attributes_append_validators(&x->headers, &record);
     if (verdict == NOT_MODIFIED) {
         x->status = 304;

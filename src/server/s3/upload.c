@@ -416,14 +416,16 @@ static bool select_source_range(struct exchange *x, struct source *source)
 
 static bool open_source(struct exchange *x, struct bytes reply)
 {
+    static const char PREFIX[] = "x-amz-copy-source-";
     struct upload *upload = x->flow;
     struct source *source = &upload->source;
     struct bytes whole;
     if (!source_open(source, buf_bytes(&upload->source_name), reply, &whole))
         return false;
-    if (attributes_judge_conditions(&x->request, "x-amz-copy-source-", &source->record) !=
-        CONDITIONS_HOLD)
-        return exchange_fail(x, "PreconditionFailed", "");
+    enum verdict verdict = attributes_judge_conditions(&x->request, PREFIX, &source->record);
+    if (verdict != CONDITIONS_HOLD)
+        return exchange_fail_condition(x, PREFIX, verdict);
+    buf_free(&x->error_name);
     if (upload->part_number > 0 ? !select_source_range(x, source) : !inherit_attributes(upload))
         return false;
     if (source->end - source->at > S3_PART_SIZE_MAX)
@@ -444,6 +446,7 @@ static bool begin_input(struct upload *upload)
 {
     struct exchange *x = upload->x;
     if (is_copy(upload)) {
+        buf_append(&x->error_name, buf_bytes(&upload->source_name));
         exchange_begin_command(x, "getobject", buf_bytes(&upload->source_name), COMMAND_PLAIN);
         return exchange_send_command(x, open_source);
     }
