@@ -84,12 +84,13 @@ def test_there_are_at_most_10000_buckets():
 
 def test_buckets_and_objects_have_tags(s3):
     bucket = s3.create("bucket")
-    bucket.put("k", b"x", {"x-amz-tagging": "b=1+2&a=%26&c"})
+    bucket.put("k", b"x", {"x-amz-tagging": "b=1+2&a=%3D&c"})
     check_headers(bucket("GET", "k"), {"x-amz-tagging-count": "3"})
-    same(texts(bucket("GET", "k", query={"tagging": ""}), "Value"), ["&", "1 2", ""])
+    same(texts(bucket("GET", "k", query={"tagging": ""}), "Value"), ["=", "1 2", ""])
     invalid = "400 InvalidTag"
     for key, count_max, status in (("", 50, 204), ("k", 10, 200)):
         check(lambda tags: bucket("PUT", key, tagging(tags), query={"tagging": ""}), [
+            ([("aZ9 +-=._:/@",) * 2], status), ([("k", "a,b")], invalid), ([("k*", "v")], invalid),
             ([(n, n) for n in range(count_max)], status), ([("é" * 128, "é" * 256)], status),
             ([(n, n) for n in range(count_max + 1)], invalid), ([("k" * 129, "")], invalid),
             ([("k", "v" * 257)], invalid), ([("", "v")], invalid), ([("aws:k", "v")], invalid),
@@ -100,7 +101,8 @@ def test_buckets_and_objects_have_tags(s3):
         (("PUT k?tagging", {}, b"<Tagging/>"), BAD_XML), ("DELETE ?tagging", 204),
         ("GET ?tagging", "404 NoSuchTagSet"), ("DELETE k?tagging", 204), ("GET x?tagging", NO_KEY),
         (("PUT x?tagging", {}, tagging([])), NO_KEY),
-        (("PUT x", {"x-amz-tagging": "a=1&a=2"}), invalid)])
+        (("PUT x", {"x-amz-tagging": "a=1&a=2"}), invalid),
+        (("PUT x", {"x-amz-tagging": "a=%26"}), invalid)])
     same((tree(bucket("GET", "k", query={"tagging": ""})), bucket.get("k")), ({"TagSet": ""}, b"x"))
 
 

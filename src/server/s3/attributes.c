@@ -101,11 +101,18 @@ bool attributes_read_headers(const struct s3_request *request, struct buf *heade
 
 /* ---- reading tags ---- */
 
+/* Amazon permits the letters, digits and spaces of Unicode. Without its tables, all characters
+ * outside of ASCII pass. */
+static bool is_tag_byte(uint8_t byte)
+{
+    return byte >= 0x80 || isalnum(byte) || (byte != 0 && strchr(" +-=._:/@", byte) != NULL);
+}
+
 static bool is_tag_text(struct bytes text, size_t characters_max)
 {
     size_t count = 0;
     for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] < ' ')
+        if (!is_tag_byte(text.data[i]))
             return false;
         count += (text.data[i] & 0xc0) != 0x80;
     }
