@@ -667,7 +667,7 @@ EXEMPT = {
     "at most one piece, one page or 10,000 parts, or the definitions of 10,000 buckets": """
         s3|abortupload s3|checkwrite s3|completeupload s3|createbucket s3|createupload
         s3|deletebucket s3|deleteobject s3|deleteobjects s3|discard s3|getbucket s3|getobject
-        s3|getupload s3|headobject s3|help s3|listbuckets s3|listobjects s3|listuploads
+        s3|gettags s3|getupload s3|headobject s3|help s3|listbuckets s3|listobjects s3|listuploads
         s3|putobject s3|putpart s3|readpiece s3|setbucket s3|settags s3|writepiece""",
     "as SCAN, but only with cluster-enabled": "clusterscan",
     "for operators: as many as there are users, rules of a user or lines of the log": """

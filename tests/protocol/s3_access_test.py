@@ -331,6 +331,9 @@ def test_a_password_ends_anonymous_access_and_the_default_user_can_permit_public
         check_requests(s3, [("HEAD site/public/k", 200), ("GET site/private", DENIED),
                             ("GET site?prefix=public/", DENIED), ("PUT site/public/k", DENIED),
                             ("DELETE site/public/k", DENIED), ("GET ", DENIED)])
+        check_requests(s3, [(("PUT site/public/k?acl", {"x-amz-acl": "private"}), DENIED),
+                            *((f"GET site/public/k?{name}", DENIED)
+                              for name in ("tagging", "acl", "retention", "legal-hold"))])
         as_html = "GET site/public/k?response-content-type=text%2Fhtml"
         for s3.key, expected in (None, BAD_REQUEST), (("any", "key"), DENIED), (key, 200):
             check_requests(s3, [(as_html, expected)])

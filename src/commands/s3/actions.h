@@ -37,10 +37,11 @@ command_fn s3_list_objects, s3_list_uploads;
 /* HEADOBJECT name                           -> [record, ""], without the body of the record
  * GETOBJECT name                            -> [record, the piece if record_has_one_piece]
  * READPIECE key offset size                 -> bytes; the key is that of the piece
+ * GETTAGS name                              -> tags
  * SETTAGS name tags                         -> OK
  * DELETEOBJECT name condition               -> OK
  * DELETEOBJECTS bucket (key condition)+     -> [OK or a code, ...] */
-command_fn s3_head_object, s3_get_object, s3_read_piece, s3_set_tags, s3_delete_object,
+command_fn s3_head_object, s3_get_object, s3_read_piece, s3_get_tags, s3_set_tags, s3_delete_object,
     s3_delete_objects;
 
 /* CHECKWRITE name upload                    -> the record of the upload without parts, or "" if

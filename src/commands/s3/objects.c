@@ -28,6 +28,14 @@ void s3_head_object(struct call *c)
     stored_record_free(&stored);
 }
 
+void s3_get_tags(struct call *c)
+{
+    struct stored_record stored = {0};
+    if (load_existing(c, KEY_ACCESS, &stored))
+        reply_bulk(&c->reply, stored.record.tags);
+    stored_record_free(&stored);
+}
+
 static struct bytes make_key_of_only_piece(const struct stored_record *stored, struct buf *key)
 {
     const struct s3_part part = part_at(stored->record.parts, 0);

@@ -58,6 +58,8 @@ const struct command s3_actions[] = {
      READS},
     {ROW("getobject", 3, s3_get_object, "name", "O(N) for N parts",
          "Returns the record of an object, and its bytes up to 1 MiB."), READS},
+    {ROW("gettags", 3, s3_get_tags, "name", "O(N) for N parts",
+         "Returns the tags of an object."), READS},
     {ROW("getupload", 4, s3_get_upload, "name upload", "O(N) for N parts",
          "Returns the record of a multipart upload."), READS},
     {ROW("headobject", 3, s3_head_object, "name", "O(N) for N parts",

@@ -21,8 +21,8 @@ begin_fn s3_begin_object_list, s3_begin_version_list, s3_begin_upload_list;
 reply_fn s3_reply_objects, s3_reply_versions, s3_reply_uploads;
 
 /* objects.c */
-begin_fn s3_begin_record_read, s3_begin_object_tagging, s3_begin_tag_deletion, s3_begin_deletion,
-    s3_begin_deletions;
+begin_fn s3_begin_record_read, s3_begin_tag_read, s3_begin_object_tagging, s3_begin_tag_deletion,
+    s3_begin_deletion, s3_begin_deletions;
 reply_fn s3_reply_object_tags, s3_reply_attributes, s3_reply_no_lock, s3_reply_deletions;
 
 /* download.c and upload.c */

@@ -165,7 +165,7 @@ bool s3_begin_acl_change(struct exchange *x)
             return exchange_fail(x, "NotImplemented",
                                  "This server has no grants. The ACL of its users decides.");
     }
-    return x->request.key.size > 0 ? s3_begin_record_read(x) : s3_begin_bucket_read(x);
+    return x->request.key.size > 0 ? s3_begin_tag_read(x) : s3_begin_bucket_read(x);
 }
 
 /* ---- reading settings ---- */

@@ -11,6 +11,14 @@ bool s3_begin_record_read(struct exchange *x)
     return exchange_send_command(x, NULL);
 }
 
+/* The requests for the ACL and the locks of an object also send GETTAGS, so that the permission to
+ * download does not include them. */
+bool s3_begin_tag_read(struct exchange *x)
+{
+    exchange_begin_command(x, "gettags", x->request.name, COMMAND_PLAIN);
+    return exchange_send_command(x, NULL);
+}
+
 bool s3_reply_no_lock(struct exchange *x, struct bytes reply)
 {
     (void)reply;
@@ -21,11 +29,10 @@ bool s3_reply_no_lock(struct exchange *x, struct bytes reply)
 
 bool s3_reply_object_tags(struct exchange *x, struct bytes reply)
 {
-    struct s3_record record;
-    struct bytes bytes;
-    if (!source_read_reply(reply, &record, &bytes))
+    struct bytes tags;
+    if (!resp_read_bulk(&reply, &tags))
         return false;
-    attributes_put_tags(&x->out, record.tags);
+    attributes_put_tags(&x->out, tags);
     return true;
 }
 

@@ -90,6 +90,7 @@ ARGUMENTS = {
     "discard": lambda d: part_end(d)[:2],
     "getbucket": lambda d: [bucket(d)],
     "getobject": lambda d: [name(d)],
+    "gettags": lambda d: [name(d)],
     "getupload": upload,
     "headobject": lambda d: [name(d)],
     "help": lambda d: [],
