@@ -249,7 +249,7 @@ def test_a_backup_has_the_records():
         table.fill(dict(p=p) for p in range(30))
         records = stream.reader().read()
         admin("backup", "-u", url(server), dest, code=0)
-        admin("restore", dest, "--dir", copy.data, code=0)
+        assert ": 30 items\n" in admin("restore", dest, "--dir", copy.data, code=0).stdout
         with Streams(port_of(copy.start())) as restored:
             Table(restored, "saved").put(p=0, n=1)
             found = Stream(restored, stream.arn).reader().read()

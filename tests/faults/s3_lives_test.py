@@ -199,10 +199,11 @@ def back_up(server):
 
 
 @contextlib.contextmanager
-def restored(dest, shards, *words):
+def restored(files, dest, shards, *words):
     """Yields a server that is not started."""
     with S3Server(start=False, shards=shards) as server:
-        admin_json("restore", dest, "--dir", server.data, "--shards", shards, *words)
+        done = admin("restore", dest, "--dir", server.data, "--shards", shards, *words, code=0)
+        assert f": {len(files.objects)} objects\n" in done.stdout, done.stdout
         admin("inspect", server.data, code=0)  # It compares the indexes with the keys.
         yield server
 
@@ -217,7 +218,7 @@ def test_a_restore_into_other_shards_has_whole_objects_and_deletes_the_pieces_of
             wait_for_size(server, before + 2 * MIB)
             dest = back_up(server)
             same(upload.finish().status, 200)
-        with restored(dest, 5) as other:
+        with restored(files, dest, 5) as other:
             start_later(16 * MINUTE, other)
             files.check(other.s3())
             files.use(other.s3()).complete_upload().check(other.s3())
@@ -228,7 +229,7 @@ def test_a_restore_into_other_shards_has_whole_objects_and_deletes_the_pieces_of
 def test_a_restore_spreads_the_objects_of_a_cluster_that_had_them_in_its_first_shard():
     with S3Server(shards=3, cluster_enabled="yes") as server:
         files = Files(server.s3()).create().fill().begin_upload()
-        with restored(back_up(server), 3, "--key-group", "none") as other:
+        with restored(files, back_up(server), 3, "--key-group", "none") as other:
             files.check(other.start().s3())
 
 

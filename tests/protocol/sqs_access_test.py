@@ -234,10 +234,13 @@ def test_keys_are_restored_from_a_backup():
     builds_cluster()  # A restored directory belongs to a single node.
     with SqsServer() as server, server.client() as r:
         ask(r, "ACCESSKEY CREATE default id s", [b"id", b"s"])
+        with server.sqs() as sqs:
+            sqs("CreateQueue", QueueName="saved")
         backup = os.path.join(server.directory, "backup")
         admin_json("backup", "-u", url(server), backup)
         with SqsServer(start=False, requirepass="pw") as restored:
-            admin_json("restore", backup, "--dir", restored.data)
+            report = admin_json("restore", backup, "--dir", restored.data)
+            same([report[name] for name in ("keys", "queues", "items", "objects")], [0, 1, 0, 0])
             with restored.start().sqs(key=("id", "s")) as sqs:
                 same(outcome(sqs), OK)
 

@@ -163,8 +163,21 @@ static void add_rows_of_key(const struct definitions *definitions, struct bytes 
     buf_free(&term);
 }
 
-const struct service_keys bucket_keys = {s3_name_of_key, slot_of_name, add_rows_of_key,
-                                         s3_is_piece_key};
+/* ---- the service ---- */
+
+static bool is_object(struct bytes key)
+{
+    return s3_name_of_key(key).size == key.size;
+}
+
+const struct service_keys bucket_keys = {
+    .subject_of_key = s3_name_of_key,
+    .slot_of_subject = slot_of_name,
+    .index_rows = add_rows_of_key,
+    .is_transient = s3_is_piece_key,
+    .unit_name = "objects",
+    .is_unit = is_object,
+};
 
 /* ---- buckets ---- */
 

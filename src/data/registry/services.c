@@ -32,6 +32,16 @@ bool service_is_key_transient(int keyspace, struct bytes key)
     return keys->is_transient != NULL && keys->is_transient(key);
 }
 
+const char *service_unit_name(int keyspace)
+{
+    return keys_of(keyspace)->unit_name;
+}
+
+bool service_is_key_unit(int keyspace, struct bytes key)
+{
+    return keys_of(keyspace)->is_unit(key);
+}
+
 index_rows_fn *service_index_rows(int keyspace)
 {
     return keyspace_is_of_service(keyspace) ? keys_of(keyspace)->index_rows : NULL;

@@ -13,5 +13,8 @@ uint16_t service_slot_of_key(const struct slot_rules *rules, int keyspace, struc
 
 bool service_is_key_transient(int keyspace, struct bytes key);
 
+const char *service_unit_name(int keyspace);
+bool service_is_key_unit(int keyspace, struct bytes key);
+
 /* Returns NULL if the keyspace has no indexes. It may also be a database, or that of the tokens. */
 index_rows_fn *service_index_rows(int keyspace);

@@ -241,4 +241,15 @@ uint16_t table_slot_of_key(struct bytes key)
                                                   : get_be16(key.data + TABLE_ID_SIZE) % SLOT_COUNT;
 }
 
-const struct service_keys table_keys = {subject_of_key, table_slot_of_key, add_rows_of_key, NULL};
+static bool is_item(struct bytes key)
+{
+    return table_id_of_key(key) != 0;
+}
+
+const struct service_keys table_keys = {
+    .subject_of_key = subject_of_key,
+    .slot_of_subject = table_slot_of_key,
+    .index_rows = add_rows_of_key,
+    .unit_name = "items",
+    .is_unit = is_item,
+};

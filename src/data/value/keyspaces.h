@@ -67,4 +67,7 @@ struct service_keys {
     index_rows_fn *index_rows; /* NULL: the service has no indexes */
     /* Returns whether the key leaves memory when its change is applied. NULL: no key does. */
     bool (*is_transient)(struct bytes key);
+    /* For reports: the plural of what users store, and whether a key stands for one of them. */
+    const char *unit_name;
+    bool (*is_unit)(struct bytes key);
 };

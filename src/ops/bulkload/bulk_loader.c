@@ -111,6 +111,12 @@ uint64_t bulk_loader_key_count(const struct bulk_loader *loader)
     return loader->key_count;
 }
 
+uint64_t bulk_loader_unit_count(const struct bulk_loader *loader, int keyspace)
+{
+    ASSERT(keyspace_is_of_service(keyspace) && keyspace < KEYSPACE_MAX);
+    return loader->unit_counts[SERVICE_INDEX(keyspace)];
+}
+
 /* ---- the end ---- */
 
 /* Creates the log of a member that has just received a snapshot of each shard. For a shard

@@ -118,6 +118,8 @@ MUST_USE bool bulk_loader_finish(struct bulk_loader *loader);
 const struct identity *bulk_loader_identity(const struct bulk_loader *loader);
 /* Without the internal keyspaces, and without the shards of other nodes. */
 uint64_t bulk_loader_key_count(const struct bulk_loader *loader);
+/* The same for the units of the service with this keyspace (struct service_keys). */
+uint64_t bulk_loader_unit_count(const struct bulk_loader *loader, int keyspace);
 
 /* If `dir` has the file BUILDING, deletes quoin.id, the log, the shards and then this file, and
  * sets *was_incomplete. Returns false and appends a line to `error` if a deletion fails. */

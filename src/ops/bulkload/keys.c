@@ -96,6 +96,8 @@ bool bulk_loader_add_service_key(struct bulk_loader *loader, int keyspace, struc
     if (bulk_loader_error(loader) != NULL || !decode_head(loader, key, value, &head) ||
         !begin_in_shard(loader, key, shard, slot, head.object_id != 0))
         return false;
+    loader->unit_counts[SERVICE_INDEX(keyspace)] +=
+        service_is_key_unit(keyspace, key) && bulk_layout_has_shard(loader->layout, shard);
     struct bulk_loader_service_key *added = &loader->service_key;
     added->keyspace = keyspace;
     buf_append(&added->head, replace_object_id(loader, value, &head));

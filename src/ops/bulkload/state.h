@@ -3,6 +3,7 @@
 #pragma once
 
 #include "data/value/index_rows.h"
+#include "data/value/keyspaces.h"
 #include "ops/bulkload/bulk_loader.h"
 #include "ops/bulkload/layout.h"
 #include "ops/bulkload/sorter.h"
@@ -61,7 +62,7 @@ struct bulk_loader {
     /* In each shard, object ids count from 1, so they do not depend on the keys of other shards.
      * Leaders put their term into the upper bits, which is never 0. */
     uint64_t *object_counts;
-    uint64_t key_count, rows_size;
+    uint64_t key_count, unit_counts[SERVICE_COUNT], rows_size;
     struct buf row_key, head, rows; /* only to avoid allocations */
     struct buf error;               /* a string */
 };

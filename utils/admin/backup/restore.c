@@ -22,6 +22,8 @@
 #include "base/os/lock.h"
 #include "base/os/path.h"
 #include "base/os/random.h"
+#include "data/registry/services.h"
+#include "data/value/keyspaces.h"
 #include "ops/encryption/data_dir.h"
 #include "ops/repair/files.h"
 #include "ops/repair/note.h"
@@ -536,16 +538,34 @@ static enum tool_exit build(struct restoration *work)
     return TOOL_UNABLE;
 }
 
+/* Prints a line such as "3 keys, 20 objects", without the counts that are 0, or else "0 keys". */
+static void print_counts(const struct bulk_loader *loader)
+{
+    struct buf text = {0};
+    if (bulk_loader_key_count(loader) > 0)
+        buf_printf(&text, "%" PRIu64 " keys", bulk_loader_key_count(loader));
+    for (int keyspace = KEYSPACE_TOKENS + 1; keyspace < KEYSPACE_MAX; keyspace++) {
+        uint64_t count = bulk_loader_unit_count(loader, keyspace);
+        if (count > 0)
+            buf_printf(&text, "%s%" PRIu64 " %s", text.size > 0 ? ", " : "", count,
+                       service_unit_name(keyspace));
+    }
+    if (text.size == 0)
+        buf_append_string(&text, "0 keys");
+    printf("%.*s\n", (int)text.size, (const char *)text.data);
+    buf_free(&text);
+}
+
 static void print_result(const struct restoration *work)
 {
     char time[TOOL_TIME_SIZE], id[RESTORE_ID_TEXT_SIZE];
-    uint64_t key_count = bulk_loader_key_count(work->loader);
     (void)tool_format_time(work->time_us, time);
     (void)restore_id_format(&work->id, id);
     if (!work->tool->is_json) {
-        printf("restored the state at %s: %" PRIu64 " keys\n"
-               "%s is node %" PRIu64 " of a new cluster; start it with shards %" PRIu64 "\n",
-               time, key_count, work->dir, work->node, work->shard_count);
+        printf("restored the state at %s: ", time);
+        print_counts(work->loader);
+        printf("%s is node %" PRIu64 " of a new cluster; start it with shards %" PRIu64 "\n",
+               work->dir, work->node, work->shard_count);
         if (work->encrypted != NULL)
             printf("it is encrypted with the master key %016" PRIx64 "\n",
                    crypto_fingerprint(&work->encrypted->master));
@@ -561,7 +581,10 @@ static void print_result(const struct restoration *work)
     struct json json = {.to = stdout};
     json_begin(&json, NULL, '{');
     json_string(&json, "time", time);
-    json_number(&json, "keys", key_count);
+    json_number(&json, "keys", bulk_loader_key_count(work->loader));
+    for (int keyspace = KEYSPACE_TOKENS + 1; keyspace < KEYSPACE_MAX; keyspace++)
+        json_number(&json, service_unit_name(keyspace),
+                    bulk_loader_unit_count(work->loader, keyspace));
     json_hex(&json, "cluster", bulk_loader_identity(work->loader)->cluster_id);
     json_number(&json, "node", work->node);
     if (work->cluster.count > 0)
