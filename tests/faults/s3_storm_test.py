@@ -8,6 +8,7 @@ import urllib.parse
 
 import pytest
 
+from admin import admin
 from aws_storm import Balancer, kill_within_a_second
 from options import OPTIONS
 from quoin import same, wait_for
@@ -179,6 +180,8 @@ def test_each_object_is_whole_one_writer_wins_and_no_piece_stays(shards):
               f"{sum(worker.steps for worker in objects.workers)} steps")
         objects.delete_all()
         nodes.stop()
+        for server in nodes.servers.values():
+            admin("inspect", server.data, code=0)  # It compares the pieces with the records.
         start_later(8 * DAY, *nodes.servers.values())
         for server in nodes.servers.values():
             wait_until_empty(server)

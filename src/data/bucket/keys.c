@@ -170,6 +170,28 @@ static bool is_object(struct bytes key)
     return s3_name_of_key(key).size == key.size;
 }
 
+/* The upper half of *position is the index of the part, and the lower one the number of its piece.
+ */
+static bool next_piece(struct bytes key, struct bytes string, uint64_t *position, struct buf *piece,
+                       uint64_t *size)
+{
+    struct s3_record record;
+    if (!s3_record_decode(&record, string))
+        return false;
+    uint32_t number = (uint32_t)*position;
+    for (uint64_t index = *position >> 32; index < part_count(record.parts); index++, number = 0) {
+        const struct s3_part part = part_at(record.parts, (size_t)index);
+        if (number >= piece_count(part.size))
+            continue;
+        uint64_t rest = part.size - (uint64_t)number * S3_PIECE_SIZE;
+        *size = rest < S3_PIECE_SIZE ? rest : S3_PIECE_SIZE;
+        *position = (index << 32) + number + 1;
+        s3_append_piece_key(piece, s3_name_of_key(key), part.id, number);
+        return true;
+    }
+    return false;
+}
+
 const struct service_keys bucket_keys = {
     .subject_of_key = s3_name_of_key,
     .slot_of_subject = slot_of_name,
@@ -177,6 +199,8 @@ const struct service_keys bucket_keys = {
     .is_transient = s3_is_piece_key,
     .unit_name = "objects",
     .is_unit = is_object,
+    .is_owned = s3_is_piece_key,
+    .next_owned_key = next_piece,
 };
 
 /* ---- buckets ---- */

@@ -42,6 +42,19 @@ bool service_is_key_unit(int keyspace, struct bytes key)
     return keys_of(keyspace)->is_unit(key);
 }
 
+bool service_is_key_owned(int keyspace, struct bytes key)
+{
+    const struct service_keys *keys = keys_of(keyspace);
+    return keys->is_owned != NULL && keys->is_owned(key);
+}
+
+bool service_next_owned_key(int keyspace, struct bytes key, struct bytes string, uint64_t *position,
+                            struct buf *owned, uint64_t *size)
+{
+    const struct service_keys *keys = keys_of(keyspace);
+    return keys->next_owned_key != NULL && keys->next_owned_key(key, string, position, owned, size);
+}
+
 index_rows_fn *service_index_rows(int keyspace)
 {
     return keyspace_is_of_service(keyspace) ? keys_of(keyspace)->index_rows : NULL;

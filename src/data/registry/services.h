@@ -16,5 +16,9 @@ bool service_is_key_transient(int keyspace, struct bytes key);
 const char *service_unit_name(int keyspace);
 bool service_is_key_unit(int keyspace, struct bytes key);
 
+bool service_is_key_owned(int keyspace, struct bytes key);
+bool service_next_owned_key(int keyspace, struct bytes key, struct bytes string, uint64_t *position,
+                            struct buf *owned, uint64_t *size);
+
 /* Returns NULL if the keyspace has no indexes. It may also be a database, or that of the tokens. */
 index_rows_fn *service_index_rows(int keyspace);

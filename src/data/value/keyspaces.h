@@ -59,7 +59,7 @@ static inline int keyspace_of_initial_id(uint32_t id)
 /* ---- services ---- */
 
 /* How a service places its keys. Keys with the same *subject* have the same slot and the same lock,
- * so a command can use all of them. Both functions accept any bytes. */
+ * so a command can use all of them. All functions accept any bytes. */
 struct service_keys {
     /* Returns the key itself, or a part of it. */
     struct bytes (*subject_of_key)(struct bytes key);
@@ -70,4 +70,11 @@ struct service_keys {
     /* For reports: the plural of what users store, and whether a key stands for one of them. */
     const char *unit_name;
     bool (*is_unit)(struct bytes key);
+    /* For checks: an *owned* key belongs to exactly one other key with its subject, whose string
+     * lists it. NULL: no key does. Only a service with indexes may have such keys. */
+    bool (*is_owned)(struct bytes key);
+    /* Appends the next key that this key owns, and sets the size of its string. *position is 0 at
+     * first. Returns false at the end. */
+    bool (*next_owned_key)(struct bytes key, struct bytes string, uint64_t *position,
+                           struct buf *owned, uint64_t *size);
 };

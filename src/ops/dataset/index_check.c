@@ -12,6 +12,7 @@
 #include "data/keyspace/head_row.h"
 #include "data/registry/services.h"
 #include "data/value/keyspaces.h"
+#include "ops/dataset/owner_check.h"
 
 enum { SHOWN_KEY_SIZE_MAX = 64 };
 
@@ -27,6 +28,7 @@ struct check {
     int keyspace;
     bool looks_up_all; /* in the second pass, which finds the key of a wrong row */
     struct digest needed, stored;
+    struct owner_check *owners;
     struct index_rows rows;
     struct buf value;
 };
@@ -142,6 +144,7 @@ static bool add_rows_of_string(struct check *check, const struct row_key *key, s
 {
     const struct definitions definitions =
         catalog_definitions(check->catalog, CATALOG_APPLIED, check->keyspace);
+    owner_check_add(check->owners, key->name, string);
     index_rows_begin(&check->rows, key->ksid, key->slot);
     service_index_rows(check->keyspace)(&definitions, key->name, string, &check->rows);
     struct bytes rest = buf_bytes(&check->rows.puts);
@@ -223,7 +226,7 @@ static bool add_stored_rows(struct check *check)
 
 /* ---- comparing ---- */
 
-static bool check_keyspace(struct check *check)
+static bool check_indexes(struct check *check)
 {
     if (!add_needed_rows(check) || !add_stored_rows(check))
         return false;
@@ -234,6 +237,26 @@ static bool check_keyspace(struct check *check)
         buf_printf(check->problem, "the indexes have %" PRIu64 " rows, but their keys %" PRIu64,
                    check->stored.count, check->needed.count);
     return false;
+}
+
+/* REQUIRES: add_needed_rows has run once. */
+static bool check_owners(struct check *check)
+{
+    if (!owner_check_begin_search(check->owners))
+        return true;
+    if (!add_needed_rows(check))
+        return false;
+    const struct owner_fault fault = owner_check_find_fault(check->owners);
+    return fail_key(check, fault.key,
+                    fault.is_of_owner ? "missing, shared or resized data" : "nothing is the owner");
+}
+
+static bool check_keyspace(struct check *check)
+{
+    check->owners = owner_check_new(check->keyspace);
+    bool is_ok = check_indexes(check) && check_owners(check);
+    owner_check_free(check->owners);
+    return is_ok;
 }
 
 bool index_check_shard(struct row_source *source, uint32_t shard, struct buf *problem)
