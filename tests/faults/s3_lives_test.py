@@ -11,7 +11,7 @@ from admin import admin, admin_json, url
 from growth import grow, holders
 from quoin import ask, flush, same, wait_for
 from replica import download
-from s3 import MIB, S3Cluster, S3Server, texts
+from s3 import MIB, PIECE, S3Cluster, S3Server, texts
 from stored_objects import (MINUTE, Files, Receiving, Sending, content, data_size, same_bytes,
                             start_later, wait_for_size, wait_until_empty)
 
@@ -67,8 +67,8 @@ def test_clients_of_redis_neither_see_nor_evict_objects():
 
 def test_pieces_that_are_cold_or_paged_can_be_appended_to():
     """The port does so for slow clients. The record of the last command is empty."""
-    body, part = BODY[:2 * MIB + 100], bytes(range(16))
-    ends = [1, 5000, 300_001, 700_000, MIB - 1, MIB, MIB + 400_000, 2 * MIB, 2 * MIB + 1]
+    body, part = BODY[:2 * PIECE + 100], bytes(range(16))
+    ends = [1, 5000, 120_001, 200_000, PIECE - 1, PIECE, PIECE + 150_000, 2 * PIECE, 2 * PIECE + 1]
     with S3Server(maxmemory="16mb", paged_value_min="100kb") as server:
         server.s3().create("files")
         for begin, end in zip([0, *ends], ends):
@@ -76,7 +76,7 @@ def test_pieces_that_are_cold_or_paged_can_be_appended_to():
                 ask(client, ["S3", "WRITEPIECE", "files/key", part, begin, body[begin:end]], "OK")
                 if end % 2:
                     flush(client)
-            if end == 700_000:
+            if end == 200_000:
                 server.restart(hard=True)
         assert server.client()("S3", "PUTOBJECT", "files/key", bytes(63), "", "", part, ends[-1],
                                body[ends[-1]:]) > 0

@@ -6,7 +6,7 @@ import base64
 import pytest
 
 from quoin import same, wait_for
-from s3 import MIB, Bucket, S3Cluster, S3Error, S3Server, texts
+from s3 import MIB, PIECE, Bucket, S3Cluster, S3Error, S3Server, texts
 from small_disk import SmallDisk
 from stored_objects import (DAY, MINUTE, Files, Receiving, Sending, content, data_size, same_bytes,
                             server_with_clock, start_later, wait_for_size, wait_until_empty)
@@ -156,7 +156,7 @@ def test_former_objects_are_deleted_before_keys_are_evicted():
         bucket.put("key", BODY)
         bucket.put("key", BODY)
         same(r("SET", "cached", BODY[:MIB + MIB // 4]), b"OK")
-        wait_for(lambda: freed(server) == 4, what="the deletion of the former object")
+        wait_for(lambda: freed(server) == len(BODY) // PIECE + 1, what="the sweep")
         same(r("EXISTS", "cached"), 1)
 
 

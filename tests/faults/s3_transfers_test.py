@@ -14,7 +14,7 @@ from lives import Syncs
 from options import OPTIONS
 from peak_memory import PeakMemory
 from quoin import ask, same, wait_for
-from s3 import MIB, Bucket, S3Error, S3Server, texts
+from s3 import MIB, PIECE, Bucket, S3Error, S3Server, texts
 from stored_objects import (LOST, Files, Receiving, Sending, content, data_size, etag_of,
                             same_bytes, wait_for_size)
 
@@ -74,8 +74,8 @@ def test_uploads_wait_for_a_slow_flush_and_other_writes_do_not():
         same_bytes(Bucket(s3, "files").get("key"), BODY * 32)
 
 
-def test_large_objects_need_limits_of_2mb():
-    with S3Server(entry_max="2mb", client_output_buffer_limit="normal 2mb 0 0") as server, \
+def test_large_objects_need_limits_of_1mb_and_2mb():
+    with S3Server(entry_max="1mb", client_output_buffer_limit="normal 2mb 0 0") as server, \
             server.s3() as s3:
         bucket = s3.create("files")
         bucket.put("key", BODY)
@@ -130,8 +130,8 @@ def test_slow_uploads_store_their_bytes_early_and_complete_correctly(has_tls):
 @pytest.mark.parametrize("has_tls", [pytest.param(False, marks=pytest.mark.soak), True])
 def test_slow_downloads_read_their_bytes_again_also_after_an_overwrite(has_tls):
     count = 500 if OPTIONS.soak else 120
-    bodies = {"one": BODY[:MIB], "two": BODY[5:MIB + 300_000]}
-    keys = [list(bodies)[at % 2] for at in range(count)]
+    bodies = {"one": BODY[:PIECE], "more": BODY[5:MIB + 300_000]}
+    keys = ["more" if at % 3 else "one" for at in range(count)]
     with server_and_clients(has_tls) as (server, connect), contextlib.ExitStack() as stack:
         bucket = connect().create("files")
         for key, body in bodies.items():
@@ -152,13 +152,13 @@ def test_slow_downloads_read_their_bytes_again_also_after_an_overwrite(has_tls):
 @pytest.mark.soak
 def test_copies_of_single_pieces_wait_for_memory():
     with S3Server() as server, contextlib.ExitStack() as stack:
-        server.s3().create("files").put("key", BODY[:MIB])
-        clients, sizes = [stack.enter_context(server.s3()) for _ in range(200)], []
+        server.s3().create("files").put("key", BODY[:PIECE])
+        clients, sizes = [stack.enter_context(server.s3()) for _ in range(600)], []
         for at, s3 in enumerate(clients):
             s3.send(s3.request("PUT", f"files/{at}", headers={"x-amz-copy-source": "files/key"}))
         for s3 in clients:
             sizes.append(body_memory(server))
-            same(texts(s3.receive(), "ETag"), [etag_of(BODY[:MIB])])
+            same(texts(s3.receive(), "ETag"), [etag_of(BODY[:PIECE])])
         assert max(sizes) < TRANSFERS_MAX, max(sizes) / MIB
 
 

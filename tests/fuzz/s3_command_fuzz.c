@@ -26,7 +26,7 @@ static const struct word {
     {"name", {"one/a", "one/b/c", "two/a", "one/a\xffl" ID_A}},
     {"key", {"a", "b/c", "", "a\xffl" ID_A}},
     {"id", {ID_A, ID_B, ID_C, "short"}},
-    {"offset", {"0", "3", "6", "1048576"}},
+    {"offset", {"0", "3", "6", "262144"}},
     {"number", {"1", "2", "10000", "0"}},
     {"size", {"-1", "3", "6", "1048576"}},
     {"count", {"1000", "1", "2", "0"}},

@@ -16,7 +16,7 @@ from xml.etree import ElementTree
 
 from aws import AwsClient, AwsCluster, AwsServer, Request, encode_query, port_of, sign
 
-MIB = 1 << 20
+MIB, PIECE = 1 << 20, 256 << 10
 
 
 def elements(response, name):

@@ -15,7 +15,7 @@ import pytest
 from aws import Request, Response, port_of, sign
 from encryption import KEY, key_command
 from quoin import E, Server, StartFailed, ask, free_port, refuse_writes, same, wait_for
-from s3 import MIB, Bucket, S3Server, client_of, texts
+from s3 import MIB, PIECE, Bucket, S3Server, client_of, texts
 from s3_cases import (BAD_REQUEST, DENIED, FAILED, NO_BUCKET, NO_KEY, check, check_headers,
                       check_requests, checksum, client_of_shared, deletion, outcome)
 
@@ -433,9 +433,9 @@ def test_a_server_that_keeps_its_data_only_in_memory_refuses_buckets():
 def test_a_full_disk_refuses_new_objects_and_gets_the_room_of_deleted_ones_at_once():
     with S3Server(encryption_key_command=key_command(KEY)) as server, server.s3() as s3:
         bucket, encrypted = s3.create("bucket"), {"x-amz-server-side-encryption": "AES256"}
-        check_headers(bucket.put("small", bytes(MIB), encrypted), encrypted)
+        check_headers(bucket.put("small", bytes(PIECE), encrypted), encrypted)
         same(texts(bucket("GET", query={"encryption": ""}), "SSEAlgorithm"), ["AES256"])
-        bucket.put("large", bytes(MIB + 1))
+        bucket.put("large", bytes(PIECE + 1))
         bucket.put("kept")
         check_requests(bucket, [("DELETE small", 204), ("DELETE large", 204)])
         same(server.total("s3_pieces_freed"), 0)

@@ -8,7 +8,7 @@ import random
 import pytest
 
 from quoin import free_port, same
-from s3 import MIB, Upload, texts
+from s3 import MIB, PIECE, Upload, texts
 from s3_cases import (BAD_ARGUMENT, BAD_REQUEST, BAD_XML, DIGESTS, FAILED, NO_BUCKET, NO_KEY,
                       NO_UPLOAD, NOT_IMPLEMENTED, check, check_headers, check_requests, checksum,
                       checksum_header, client_of_shared, etag, tree, xml)
@@ -33,7 +33,7 @@ def bucket(server):
 
 
 def test_an_object_of_any_size_comes_back_with_its_md5(bucket):
-    for size in (0, 1, 65536, 65537, MIB, MIB + 1, 2 * MIB, 5):
+    for size in (0, 1, 65536, 65537, PIECE, PIECE + 1, MIB, MIB + 1, 5):
         check_headers(bucket.put("k", DATA[:size]), {"ETag": etag(DATA[:size])})
         same(bucket.get("k"), DATA[:size])
         check_headers(bucket("HEAD", "k"), {
@@ -91,6 +91,7 @@ def test_a_range_selects_bytes_and_an_invalid_one_is_ignored(bucket, size):
         (f"bytes={size - 10}-{size - 8}", part(size - 10, size - 7)),
         (f"bytes={size - 1}-{10 ** 30}", part(size - 1, size)),
         (f"bytes=-{size + 1}", part(0, size)),
+        (f"bytes={size // 3}-{size - 5}", part(size // 3, size - 4)),
         (f"bytes={size}-", BAD_RANGE), ("bytes=-0", BAD_RANGE), ("bytes=2-1", whole),
         ("bytes=0-1,3-4", whole), ("lines=0-1", whole)])
     check(lambda version: read("bytes=0-0", **{"If-Range": version}),

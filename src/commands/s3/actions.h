@@ -11,8 +11,10 @@
 #pragma once
 
 #include "commands/core/command.h"
+#include "data/bucket/record.h"
 
 enum { S3_LISTED_MAX = 1000 }; /* entries of a page, and keys of DELETEOBJECTS */
+enum { S3_READ_PIECES_MAX = 4, S3_READ_SIZE_MAX = S3_READ_PIECES_MAX * S3_PIECE_SIZE };
 enum { S3_BUCKETS_MAX = 10000 };
 
 /* The arguments `id offset bytes` end PUTOBJECT and PUTPART. They may differ in a retry. */
@@ -36,7 +38,8 @@ command_fn s3_list_objects, s3_list_uploads;
 
 /* HEADOBJECT name                           -> [record, ""], without the body of the record
  * GETOBJECT name                            -> [record, the piece if record_has_one_piece]
- * READPIECE key offset size                 -> bytes; the key is that of the piece
+ * READPIECE key offset size                 -> bytes; the key is that of the first piece, and the
+ *                                              range ends within S3_READ_SIZE_MAX
  * GETTAGS name                              -> tags
  * SETTAGS name tags                         -> OK
  * DELETEOBJECT name condition               -> OK

@@ -79,27 +79,49 @@ void s3_get_object(struct call *c)
     stored_record_free(&stored);
 }
 
+/* Appends the bytes from `begin` to `end` of the pieces, which follow each other. */
+static bool read_pieces(struct call *c, const struct bytes *keys, size_t begin, size_t end,
+                        struct buf *out)
+{
+    char scratch[STRING_INT_TEXT_MAX];
+    for (size_t at = 0; at < end; at += S3_PIECE_SIZE, keys++) {
+        size_t from = at == 0 ? begin : 0, to = end - at < S3_PIECE_SIZE ? end - at : S3_PIECE_SIZE;
+        struct bytes piece = find_piece(c, *keys, scratch);
+        if (piece.size < to)
+            return s3_fail(c, "ServiceUnavailable",
+                           "The object was replaced or deleted while it was read.");
+        buf_append(out, bytes_of(piece.data + from, to - from));
+        service_release_key(c, *keys);
+    }
+    return true;
+}
+
 /* The object or its bucket may be deleted already. */
 void s3_read_piece(struct call *c)
 {
-    char scratch[STRING_INT_TEXT_MAX];
+    const struct bytes first = c->argv[2];
     int64_t offset, size;
-    if (!s3_is_piece_key(c->argv[2])) {
+    if (!s3_is_piece_key(first)) {
         (void)s3_fail(c, "InvalidArgument", "The key is not that of a piece.");
         return;
     }
-    if (!s3_check_permission(c, s3_name_of_key(c->argv[2]), KEY_ACCESS) ||
-        !s3_parse_number(c, 3, S3_PIECE_SIZE, &offset) ||
-        !s3_parse_number(c, 4, S3_PIECE_SIZE, &size))
+    if (!s3_check_permission(c, s3_name_of_key(first), KEY_ACCESS) ||
+        !s3_parse_number(c, 3, S3_PIECE_SIZE - 1, &offset) ||
+        !s3_parse_number(c, 4, S3_READ_SIZE_MAX - offset, &size))
         return;
-    struct bytes piece = find_piece(c, c->argv[2], scratch);
-    if (piece.size == 0 || piece.size < (size_t)(offset + size)) {
-        (void)s3_fail(c, "ServiceUnavailable",
-                      "The object was replaced or deleted while it was read.");
-        return;
-    }
-    reply_bulk(&c->reply, bytes_of(piece.data + offset, (size_t)size));
-    service_release_key(c, c->argv[2]);
+    size_t end = (size_t)(offset + size), count = (size_t)piece_count(end);
+    struct buf names = {0}, content = {0};
+    struct bytes keys[S3_READ_PIECES_MAX];
+    for (uint32_t i = 0; i < count; i++)
+        s3_append_later_piece_key(&names, first, i);
+    for (size_t i = 0; i < count; i++)
+        keys[i] = bytes_of(names.data + i * first.size, first.size);
+    service_load_keys(c, keys, count);
+    (void)buf_reserve(&content, (size_t)size);
+    if (read_pieces(c, keys, (size_t)offset, end, &content))
+        reply_bulk(&c->reply, buf_bytes(&content));
+    buf_free(&names);
+    buf_free(&content);
 }
 
 /* ---- writing ---- */

@@ -211,7 +211,7 @@ static void delete_piece(struct call *c, struct bytes name, const struct s3_part
 /* Deletes from the end. Each piece is cold, and holds the shard while its head is read. */
 static void delete_last_pieces(struct call *c, struct bytes name, struct buf *parts)
 {
-    enum { PIECES_MAX = 16 };
+    enum { PIECES_MAX = 32 };
     for (int left = PIECES_MAX; left > 0 && parts->size > 0 && !s3_has_ended(c); left--) {
         struct s3_part last = part_at(buf_bytes(parts), part_count(buf_bytes(parts)) - 1);
         parts->size -= S3_PART_ENCODED_SIZE;

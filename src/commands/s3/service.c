@@ -57,7 +57,7 @@ const struct command s3_actions[] = {
     {ROW("getbucket", 3, s3_get_bucket, "bucket", "O(1)", "Returns the settings of a bucket."),
      READS},
     {ROW("getobject", 3, s3_get_object, "name", "O(N) for N parts",
-         "Returns the record of an object, and its bytes up to 1 MiB."), READS},
+         "Returns the record of an object, and its bytes up to 256 KiB."), READS},
     {ROW("gettags", 3, s3_get_tags, "name", "O(N) for N parts",
          "Returns the tags of an object."), READS},
     {ROW("getupload", 4, s3_get_upload, "name upload", "O(N) for N parts",

@@ -59,6 +59,14 @@ void s3_append_piece_key(struct buf *out, struct bytes name, const uint8_t id[st
     put_be32(buf_extend(out, sizeof(number)), number);
 }
 
+void s3_append_later_piece_key(struct buf *out, struct bytes key, uint32_t distance)
+{
+    ASSERT(s3_is_piece_key(key));
+    size_t number_at = key.size - sizeof(distance);
+    buf_append(out, bytes_of(key.data, number_at));
+    put_be32(buf_extend(out, sizeof(distance)), get_be32(key.data + number_at) + distance);
+}
+
 void s3_append_key_of_slot(struct buf *out, uint16_t slot)
 {
     buf_printf(out, "%c%u", SLOT_MARK, slot);

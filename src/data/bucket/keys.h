@@ -28,6 +28,8 @@ void s3_append_key(struct buf *out, struct bytes name, enum s3_key_kind kind,
                    const uint8_t id[static S3_ID_SIZE]);
 void s3_append_piece_key(struct buf *out, struct bytes name, const uint8_t id[static S3_ID_SIZE],
                          uint32_t number);
+/* The same for the piece of the same part that is `distance` behind the piece `key`. */
+void s3_append_later_piece_key(struct buf *out, struct bytes key, uint32_t distance);
 void s3_append_key_of_slot(struct buf *out, uint16_t slot); /* It never exists. */
 
 /* These functions accept any bytes. */

@@ -7,9 +7,9 @@
 #include "data/bucket/checksum.h"
 
 enum {
-    S3_ID_SIZE = 16,          /* of an upload or a part */
-    S3_INLINE_MAX = 64 << 10, /* The record of an object up to this size has its bytes. */
-    S3_PIECE_SIZE = 1 << 20,  /* All pieces of a part but the last have this size. */
+    S3_ID_SIZE = 16,           /* of an upload or a part */
+    S3_INLINE_MAX = 64 << 10,  /* The record of an object up to this size has its bytes. */
+    S3_PIECE_SIZE = 256 << 10, /* All pieces of a part but the last have this size. */
     S3_PART_SIZE_MIN = 5 << 20,
     S3_PARTS_MAX = 10000,
 };

@@ -4,6 +4,7 @@
 #include "ops/dataset/owner_check.h"
 
 #include "base/util/assert.h"
+#include "base/util/buf.h"
 #include "base/util/hash.h"
 #include "base/util/mem.h"
 #include "data/registry/services.h"

@@ -4,7 +4,7 @@
  *   owner_check_add (all keys) --> owner_check_begin_search --> the same again --> the fault */
 #pragma once
 
-#include "base/util/buf.h"
+#include "base/util/bytes.h"
 
 enum { OWNER_CHECK_KEY_SIZE_MAX = 64 };
 

@@ -1,6 +1,7 @@
 #include "server/s3/source.h"
 
 #include "base/resp/resp_reader.h"
+#include "commands/s3/actions.h"
 #include "data/bucket/keys.h"
 
 bool source_read_reply(struct bytes reply, struct s3_record *record, struct bytes *bytes)
@@ -75,7 +76,7 @@ void source_request(struct source *source, struct exchange *x, reply_fn *handle_
     uint64_t in_part = source->at - source->part_begin, in_piece = in_part % S3_PIECE_SIZE;
     struct buf key = {0};
     source->requested_at = source->at;
-    source->requested_size = (size_t)lower(lower(S3_PIECE_SIZE - in_piece, part.size - in_part),
+    source->requested_size = (size_t)lower(lower(S3_READ_SIZE_MAX - in_piece, part.size - in_part),
                                            source->end - source->at);
     s3_append_piece_key(&key, buf_bytes(&source->name), part.id,
                         (uint32_t)(in_part / S3_PIECE_SIZE));

@@ -8,7 +8,7 @@ from . import values
 
 BUCKETS = ["photos", "files"]
 KEYS = ["a", "b", "folder/a", "folder/b", "{a}c", "d"]
-PIECE = 1 << 20
+PIECE = 256 << 10
 
 
 def text(data):
