@@ -116,6 +116,24 @@ def test_an_upload_ends_seven_days_after_its_last_part_and_a_body_15_minutes_aft
         same((bucket.keys(), bucket.get("used") == BODY[:MIB]), (["used"], True))
 
 
+@pytest.mark.parametrize("shards", [1, 2])
+def test_the_sweep_deletes_many_small_objects_in_few_entries(shards):
+    def entries():
+        info = server.info("raft")
+        return sum(int(info[f"shard{at}"].partition("commit=")[2].partition(",")[0])
+                   for at in range(shards))
+    with server_with_clock(shards=shards) as (server, set_clock), server.s3() as s3:
+        bucket = s3.create("files")
+        for at in range(70):
+            bucket.put(str(at % 20), BODY[at:at + (MIB + 1 if at == 30 else 70_000)])
+        before = entries()
+        set_clock(16 * MINUTE)
+        wait_for(lambda: freed(server) == 49 + 5, what="the sweep")
+        wait_for_size(server, 20 * 70_000)
+        assert entries() - before < 25
+        same_bytes(bucket.get("9"), BODY[69:69 + 70_000])
+
+
 def test_a_retry_gets_the_first_answer_and_its_own_pieces_are_deleted():
     with server_with_clock() as (server, set_clock), server.s3() as s3:
         bucket = s3.create("files")

@@ -149,9 +149,38 @@ void s3_retire_object(struct call *c, struct bytes name, const struct s3_record 
 
 /* ---- the sweep ---- */
 
+/* Each piece is cold, and holds the shard while its head is read. */
+enum { GROUP_RECORDS_MAX = 16, STEP_PIECES_MAX = GROUP_RECORDS_MAX * S3_SMALL_PIECES_MAX };
+
 static bool is_urgent(const struct call *c, struct bytes data)
 {
     return c->env->write_refusal != NULL || (data.size > 0 && data.data[0] != 0);
+}
+
+/* A step of the sweep waits for its commit, so one step for each small record would be slower than
+ * the clients that replace objects. A large record has a group of its own. */
+static void append_groups(struct bytes rows, struct buf *answer)
+{
+    struct buf small = {0};
+    size_t small_count = 0;
+    for (struct bytes term, payload; pair_next(&rows, &term, &payload);) {
+        if (term.size <= S3_DEADLINE_PREFIX_SIZE)
+            continue;
+        struct bytes key = bytes_skip(term, S3_DEADLINE_PREFIX_SIZE);
+        if (payload.size == 0 || payload.data[0] == 0) {
+            put_u32(answer, (uint32_t)(sizeof(uint32_t) + key.size));
+            put_sized(answer, key);
+            continue;
+        }
+        put_sized(&small, key);
+        if (++small_count % GROUP_RECORDS_MAX == 0) {
+            put_sized(answer, buf_bytes(&small));
+            buf_clear(&small);
+        }
+    }
+    if (small.size > 0)
+        put_sized(answer, buf_bytes(&small));
+    buf_free(&small);
 }
 
 static void find_due_keys(struct call *c, bool is_retired, int64_t end_ms, struct buf *answer)
@@ -163,13 +192,8 @@ static void find_due_keys(struct call *c, bool is_retired, int64_t end_ms, struc
     s3_append_deadline_prefix(&to, is_retired, end_ms);
     const struct index_range range = {S3_INDEX_DEADLINES, buf_bytes(&from), buf_bytes(&to), false,
                                       ROWS_MAX};
-    if (!s3_has_ended(c) && service_read_index(c, &range, &rows, &is_complete)) {
-        for (struct bytes rest = buf_bytes(&rows), term, payload;
-             pair_next(&rest, &term, &payload);) {
-            if (term.size > S3_DEADLINE_PREFIX_SIZE)
-                put_sized(answer, bytes_skip(term, S3_DEADLINE_PREFIX_SIZE));
-        }
-    }
+    if (!s3_has_ended(c) && service_read_index(c, &range, &rows, &is_complete))
+        append_groups(buf_bytes(&rows), answer);
     buf_free(&from);
     buf_free(&to);
     buf_free(&rows);
@@ -208,11 +232,9 @@ static void delete_piece(struct call *c, struct bytes name, const struct s3_part
     buf_free(&key);
 }
 
-/* Deletes from the end. Each piece is cold, and holds the shard while its head is read. */
 static void delete_last_pieces(struct call *c, struct bytes name, struct buf *parts)
 {
-    enum { PIECES_MAX = 32 };
-    for (int left = PIECES_MAX; left > 0 && parts->size > 0 && !s3_has_ended(c); left--) {
+    for (int left = STEP_PIECES_MAX; left > 0 && parts->size > 0 && !s3_has_ended(c); left--) {
         struct s3_part last = part_at(buf_bytes(parts), part_count(buf_bytes(parts)) - 1);
         parts->size -= S3_PART_ENCODED_SIZE;
         if (last.size == 0)
@@ -248,3 +270,16 @@ static void sweep(struct call *c, struct bytes key, struct bytes data, struct bu
 }
 
 const struct service_operation s3_sweep_order = {"sweep", sweep};
+
+static void sweep_group(struct call *c, struct bytes key, struct bytes data, struct buf *answer)
+{
+    struct fields further = fields_of(data);
+    const uint8_t urgency = read_u8(&further);
+    sweep(c, key, bytes_of(&urgency, sizeof(urgency)), answer);
+    for (int count = 1; count < GROUP_RECORDS_MAX && !s3_has_ended(c); count++) {
+        if ((key = read_sized(&further)).size > 0)
+            service_order(c, &s3_sweep_order, key, bytes_of(&urgency, sizeof(urgency)));
+    }
+}
+
+const struct service_operation s3_sweep_group_order = {"sweep-group", sweep_group};

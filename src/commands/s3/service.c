@@ -118,8 +118,9 @@ static const struct service_operation *const queries[] = {
     &s3_list_query,         &s3_condition_query,        &s3_due_query, &s3_due_in_shard_query,
     &service_version_query, &service_definitions_query, NULL};
 
-static const struct service_operation *const orders[] = {
-    &s3_delete_order, &s3_sweep_order, &s3_reconcile_order, &service_define_order, NULL};
+static const struct service_operation *const orders[] = {&s3_delete_order,      &s3_sweep_order,
+                                                         &s3_sweep_group_order, &s3_reconcile_order,
+                                                         &service_define_order, NULL};
 
 static struct bytes find_subject(const struct command *action, const struct bytes *argv, int argc)
 {

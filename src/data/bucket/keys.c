@@ -167,7 +167,10 @@ static void add_rows_of_key(const struct definitions *definitions, struct bytes 
     struct buf term = {0};
     s3_append_deadline_prefix(&term, record.state == RECORD_RETIRED, record.deadline_ms);
     buf_append(&term, key);
-    index_rows_add(rows, S3_INDEX_DEADLINES, buf_bytes(&term), (struct bytes){0});
+    const uint8_t is_small = part_count(record.parts) == 1 &&
+                             piece_count(part_at(record.parts, 0).size) <= S3_SMALL_PIECES_MAX;
+    index_rows_add(rows, S3_INDEX_DEADLINES, buf_bytes(&term),
+                   bytes_of(&is_small, sizeof(is_small)));
     buf_free(&term);
 }
 

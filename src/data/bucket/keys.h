@@ -38,6 +38,8 @@ bool s3_is_piece_key(struct bytes key);
 
 /* ---- index rows ---- */
 
+enum { S3_SMALL_PIECES_MAX = 4 }; /* of a record that S3_INDEX_DEADLINES marks as small */
+
 enum s3_index {
     S3_INDEX_OBJECTS = 1, /* name 0 */
     S3_INDEX_UPLOADS,     /* name 0 id */

@@ -1,5 +1,5 @@
 /* The job works in rounds: it asks all shards for records whose deadline has passed, and sweeps one
- * after the other. It keeps nothing that a new leader would miss. */
+ * group of them after the other. It keeps nothing that a new leader would miss. */
 #include "base/codec/fields.h"
 #include "base/util/mem.h"
 #include "commands/s3/buckets.h"
@@ -16,14 +16,14 @@ enum { PAUSE_US = 1000 * 1000, PAUSE_PER_SHARD_US = 20 * 1000 };
 struct sweep_job {
     struct service_job job;
     enum { STEP_RECONCILE, STEP_FIND, STEP_SWEEP } step; /* the last one that has begun */
-    struct buf keys;                                     /* of this round, each by put_sized */
-    size_t swept_size;                                   /* of `keys` */
+    struct buf groups;                                   /* of this round, each by put_sized */
+    size_t swept_size;                                   /* of `groups` */
     bool has_failed;                                     /* in this round */
 };
 
-static struct bytes next_key(const struct sweep_job *own)
+static struct bytes next_group(const struct sweep_job *own)
 {
-    struct fields fields = fields_of(buf_bytes_from(&own->keys, own->swept_size));
+    struct fields fields = fields_of(buf_bytes_from(&own->groups, own->swept_size));
     return read_sized(&fields);
 }
 
@@ -31,16 +31,16 @@ static void end_step(struct sweep_job *own, const struct exec *exec, bool has_fa
                      struct bytes answer)
 {
     if (own->step == STEP_FIND && !has_failed)
-        buf_append(&own->keys, answer);
+        buf_append(&own->groups, answer);
     else if (own->step == STEP_SWEEP && (has_failed || answer.size == 0))
-        own->swept_size += sizeof(uint32_t) + next_key(own).size;
+        own->swept_size += sizeof(uint32_t) + next_group(own).size;
     own->has_failed |= has_failed;
-    if (next_key(own).size > 0)
+    if (next_group(own).size > 0)
         return;
-    if (own->keys.size == 0 || own->has_failed)
+    if (own->groups.size == 0 || own->has_failed)
         own->job.due_us =
             exec->now.boot_us + PAUSE_US + (uint64_t)exec->shard_count * PAUSE_PER_SHARD_US;
-    buf_free(&own->keys);
+    buf_free(&own->groups);
     own->swept_size = 0;
     own->has_failed = false;
 }
@@ -50,6 +50,19 @@ static bool is_room_scarce(const struct exec *exec)
 {
     uint64_t max = exec->limits.data_max;
     return evict_is_full(exec) || (max != 0 && counters_data_size_before_turn(exec) > max / 8 * 7);
+}
+
+static struct request *sweep_next_group(struct sweep_job *own, struct exec *exec, uint8_t is_urgent)
+{
+    struct fields group = fields_of(next_group(own));
+    const struct bytes key = read_sized(&group);
+    struct buf data = {0};
+    put_u8(&data, is_urgent);
+    buf_append(&data, group.rest);
+    struct request *request =
+        service_job_order(&own->job, exec, &s3_sweep_group_order, key, buf_bytes(&data));
+    buf_free(&data);
+    return request;
 }
 
 static struct request *begin_step(struct service_job *job, struct exec *exec)
@@ -73,18 +86,18 @@ static struct request *begin_step(struct service_job *job, struct exec *exec)
         return NULL;
     const uint8_t is_urgent = is_room_scarce(exec);
     const struct bytes data = bytes_of(&is_urgent, sizeof(is_urgent));
-    own->step = next_key(own).size > 0 ? STEP_SWEEP : may_differ ? STEP_RECONCILE : STEP_FIND;
+    own->step = next_group(own).size > 0 ? STEP_SWEEP : may_differ ? STEP_RECONCILE : STEP_FIND;
     if (own->step == STEP_FIND)
         return service_job_query(job, exec, &s3_due_query, BYTES_LITERAL(""), data);
     return own->step == STEP_SWEEP
-               ? service_job_order(job, exec, &s3_sweep_order, next_key(own), data)
+               ? sweep_next_group(own, exec, is_urgent)
                : service_job_order(job, exec, &s3_reconcile_order, BYTES_LITERAL(""), data);
 }
 
 static void free_job(struct service_job *job)
 {
     struct sweep_job *own = CONTAINER_OF(job, struct sweep_job, job);
-    buf_free(&own->keys);
+    buf_free(&own->groups);
     mem_free(own);
 }
 

@@ -230,9 +230,9 @@ static void each_other_record_has_a_row_with_its_deadline(void **state)
     (void)state;
     const struct wanted_row rows[] = {
         {S3_INDEX_UPLOADS, B("one/k\0" ID), B(LE64("\6") LE64("\7") "\2\1")},
-        {S3_INDEX_DEADLINES, B("\0" BE64("\5") UPLOAD_KEY), B("")},
-        {S3_INDEX_DEADLINES, B("\1" BE64("\5") UPLOAD_KEY), B("")},
-        {S3_INDEX_DEADLINES, B("\0" BE64("\5") LOOSE_KEY), B("")},
+        {S3_INDEX_DEADLINES, B("\0" BE64("\5") UPLOAD_KEY), B("\1")},
+        {S3_INDEX_DEADLINES, B("\1" BE64("\5") UPLOAD_KEY), B("\1")},
+        {S3_INDEX_DEADLINES, B("\0" BE64("\5") LOOSE_KEY), B("\1")},
     };
     expect_rows(B(UPLOAD_KEY), B(WITH_DEADLINE("\1")), rows, 2);
     expect_rows(B(UPLOAD_KEY), B(WITH_DEADLINE("\3")), &rows[2], 1);
