@@ -287,6 +287,23 @@ static void send_response(struct http_connection *connection, struct http_respon
     begin_writing(connection, after);
 }
 
+static void send_refusal(struct http_connection *connection, int status, const char *text,
+                         enum state after)
+{
+    const struct http_connections *connections = connection->connections;
+    const struct http_request *head = http_parser_partial_head(connection->parser);
+    struct http_refusal refusal = {.status = status, .text = text};
+    if (head != NULL && connections->format_refusal != NULL)
+        connections->format_refusal(connections->owner_context, head, &refusal);
+    else
+        buf_printf(&refusal.body, "%s\n", text);
+    buf_append_u8(&refusal.headers, 0);
+    send_response(connection,
+                  (struct http_response){status, refusal.type, (const char *)refusal.headers.data},
+                  &refusal.body, after);
+    buf_free(&refusal.headers);
+}
+
 void http_respond(struct http_connection *connection, struct http_response response,
                   struct buf *body)
 {
@@ -318,9 +335,7 @@ void http_respond_text(struct http_connection *connection, struct http_response 
  * lose the response. So the input is read and discarded for a while (RFC 9112, 9.6). */
 static void refuse_request(struct http_connection *connection, int status, const char *text)
 {
-    struct buf body = {0};
-    buf_printf(&body, "%s\n", text);
-    send_response(connection, (struct http_response){.status = status}, &body, DRAINING);
+    send_refusal(connection, status, text, DRAINING);
 }
 
 /* ---- reading ---- */

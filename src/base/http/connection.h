@@ -28,6 +28,19 @@ typedef void http_handler_fn(void *context, struct http_connection *connection,
  * the handler gets the request at once, with lacks_body, and must refuse it. */
 typedef bool http_screen_fn(void *context, const struct http_request *head);
 
+/* A response that the server makes without a handler. */
+struct http_refusal {
+    int status;
+    const char *text; /* a sentence for the client */
+    const char *type;
+    struct buf headers; /* lines with CR LF */
+    struct buf body;
+};
+
+/* Sets the last three fields. head: see http_parser_partial_head. */
+typedef void http_refusal_fn(void *context, const struct http_request *head,
+                             struct http_refusal *refusal);
+
 struct http_limits {
     size_t connections_max;
     size_t body_max; /* of a request, in bytes */
@@ -144,8 +157,9 @@ struct http_connections {
     void *context;
     struct http_owner owner;
     http_screen_fn *screen;
+    http_refusal_fn *format_refusal;
     struct http_body_rules body_rules;
-    void *owner_context; /* also of the functions of these two fields */
+    void *owner_context; /* also of the functions of these three fields */
     struct http_date date;
     /* Empty buffers that a connection borrows while it reads or writes. So a connection that waits
      * has none, and a small request allocates none. */

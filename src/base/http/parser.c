@@ -219,6 +219,15 @@ static struct bytes take_until(struct bytes *text, const char *ends)
     return taken;
 }
 
+static void split_path(struct http_request *request, struct bytes rest)
+{
+    request->path = take_until(&rest, "?");
+    if (request->path.size == 0)
+        request->path = BYTES_LITERAL("/");
+    if (rest.size > 0)
+        request->query = bytes_of(rest.data + 1, rest.size - 1);
+}
+
 /* A target is "/path?query", or "scheme://host/path?query" (RFC 9112, 3.2). */
 static bool split_target(struct http_parser *parser)
 {
@@ -234,11 +243,7 @@ static bool split_target(struct http_parser *parser)
         rest = bytes_of(rest.data + 3, rest.size - 3);
         request->host = take_until(&rest, "/?");
     }
-    request->path = take_until(&rest, "?");
-    if (request->path.size == 0)
-        request->path = BYTES_LITERAL("/");
-    if (rest.size > 0)
-        request->query = bytes_of(rest.data + 1, rest.size - 1);
+    split_path(request, rest);
     return true;
 }
 
@@ -477,6 +482,17 @@ const struct http_fault *http_parser_fault(const struct http_parser *parser)
 const struct http_request *http_parser_head(const struct http_parser *parser)
 {
     return parser->now.phase == PHASE_BODY ? &parser->now.request : NULL;
+}
+
+const struct http_request *http_parser_partial_head(struct http_parser *parser)
+{
+    struct progress *now = &parser->now;
+    if (!now->has_target || now->target.size == 0)
+        return NULL;
+    now->request.method = llhttp_method_name((llhttp_method_t)parser->llhttp.method);
+    if (now->request.path.size == 0)
+        split_path(&now->request, now->target);
+    return &now->request;
 }
 
 void http_parser_skip_body(struct http_parser *parser)

@@ -70,6 +70,10 @@ bool http_parser_expects_continue(const struct http_parser *parser);
 /* Returns the request while its body is incomplete, and otherwise NULL. */
 const struct http_request *http_parser_head(const struct http_parser *parser);
 
+/* Returns what has arrived of the head, also if it is bad or incomplete: the method, the path, the
+ * query and the complete headers. Returns NULL before the end of the target. */
+const struct http_request *http_parser_partial_head(struct http_parser *parser);
+
 /* Ends the request before the end of its body, which is freed. Nothing more can be parsed.
  * REQUIRES: http_parser_head is not NULL. */
 void http_parser_skip_body(struct http_parser *parser);

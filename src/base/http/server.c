@@ -64,6 +64,7 @@ struct http_server *http_server_new(const struct http_options *options)
                                                     .context = server,
                                                     .owner = options->owner,
                                                     .screen = options->screen,
+                                                    .format_refusal = options->format_refusal,
                                                     .body_rules = options->body_rules,
                                                     .owner_context = options->context};
     list_init(&server->connections.open);

@@ -23,6 +23,7 @@ struct http_options { /* all pointers are borrowed */
     const struct http_route *routes;
     struct http_owner owner;
     http_screen_fn *screen;            /* NULL: all bodies are received */
+    http_refusal_fn *format_refusal;   /* NULL: refusals are plain text */
     struct http_body_rules body_rules; /* all NULL: limits.body_max holds for all requests */
     void *context;                     /* of the handlers and of the functions above */
     const char *headers;               /* lines for every response, each with CR LF */

@@ -75,6 +75,38 @@ static bool streams_body(void *context, const struct http_request *head)
     return exchanges != NULL && exchanges->streams_body(head);
 }
 
+static const char *name_of_refusal(int status)
+{
+    switch (status) {
+    case 408:
+        return "RequestTimeout";
+    case 413:
+        return "RequestEntityTooLarge";
+    case 431:
+        return "RequestHeaderSectionTooLarge";
+    case 503:
+        return "ServiceUnavailable";
+    default:
+        return "MalformedHttpRequest";
+    }
+}
+
+static void format_refusal(void *context, const struct http_request *head,
+                           struct http_refusal *refusal)
+{
+    struct aws *aws = context;
+    struct aws_recipient recipient = {.request = head};
+    struct aws_response response = {0};
+    aws_format_request_id(aws, recipient.request_id);
+    aws_encode_error(guess_service(aws, head), &recipient,
+                     (struct aws_error){bytes_of_string(name_of_refusal(refusal->status)),
+                                        bytes_of_string(refusal->text)},
+                     &response);
+    refusal->type = response.type;
+    buf_append_string(&refusal->headers, response.headers);
+    refusal->body = response.body;
+}
+
 static bool open_server(struct aws *aws, struct buf *error)
 {
     enum { SECOND_US = 1000 * 1000 };
@@ -88,6 +120,7 @@ static bool open_server(struct aws *aws, struct buf *error)
         .routes = routes,
         .owner = aws_connection_functions,
         .screen = aws_screen_request,
+        .format_refusal = format_refusal,
         .body_rules = {find_length_max, streams_body},
         .context = aws,
         .headers = "",

@@ -40,11 +40,11 @@ static void free_if_ended(struct aws_client *client)
 
 /* ---- responses ---- */
 
-static void format_request_id(struct prng *prng, char out[static UUID_TEXT_SIZE + 1])
+void aws_format_request_id(struct aws *aws, char out[static UUID_TEXT_SIZE + 1])
 {
     uint8_t uuid[UUID_SIZE];
-    put_le64(uuid, prng_next(prng));
-    put_le64(uuid + 8, prng_next(prng));
+    put_le64(uuid, prng_next(&aws->prng));
+    put_le64(uuid + 8, prng_next(&aws->prng));
     uuid_mark_random(uuid);
     uuid_format(uuid, out);
     out[UUID_TEXT_SIZE] = 0;
@@ -61,7 +61,7 @@ static void respond(struct aws_client *client, struct bytes reply)
                    bytes_is_word(http_request_header(request, "x-forwarded-proto"), "https"),
         .host = request->host.size > 0 ? request->host : BYTES_LITERAL("localhost")};
     struct aws_response response;
-    format_request_id(&client->aws->prng, recipient.request_id);
+    aws_format_request_id(client->aws, recipient.request_id);
     aws_encode(service_of(client), &recipient, reply, &response);
     aws_client_end_request(client);
     http_respond(client->connection,
@@ -197,7 +197,7 @@ static bool begin_exchange(struct aws_client *client,
                                        .connection = client->connection,
                                        .request = client->request,
                                        .shared = opened_of(client)->shared};
-    format_request_id(&client->aws->prng, start.request_id);
+    aws_format_request_id(client->aws, start.request_id);
     client->exchange = functions->begin(&start);
     return !functions->answer_without_login(client->exchange);
 }

@@ -4,6 +4,8 @@
  *   the login    AccessDenied, IncompleteSignature, InvalidClientTokenId, SignatureDoesNotMatch
  *   the request  InvalidAction, InvalidParameterValue, MalformedInput, MalformedQueryString,
  *                RequestEntityTooLarge, UnsupportedOperation
+ *   base/http/   MalformedHttpRequest, RequestHeaderSectionTooLarge, RequestTimeout; any refusal
+ *                of base/http/ keeps its own status
  *   the server   InternalFailure, ServiceUnavailable, Indeterminate (the outcome is unknown) */
 #pragma once
 

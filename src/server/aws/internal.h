@@ -57,6 +57,7 @@ struct aws_client {
 /* client.c */
 extern const struct http_owner aws_connection_functions;
 http_handler_fn aws_handle_request;
+void aws_format_request_id(struct aws *aws, char out[static UUID_TEXT_SIZE + 1]);
 
 /* login.c: see gateway_session_functions.log_in. */
 const char *aws_log_in(struct aws_client *client, struct session *session);

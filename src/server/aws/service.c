@@ -45,6 +45,13 @@ void aws_encode(const struct aws_service *service, const struct aws_recipient *r
             return;
         text = BYTES_LITERAL("AWS InternalFailure The reply of the command is not valid.");
     }
+    aws_encode_error(service, recipient, aws_translate_error(text, service->error_prefix),
+                     response);
+}
+
+void aws_encode_error(const struct aws_service *service, const struct aws_recipient *recipient,
+                      struct aws_error error, struct aws_response *response)
+{
     begin_response(recipient, response);
-    service->encode_error(recipient, aws_translate_error(text, service->error_prefix), response);
+    service->encode_error(recipient, error, response);
 }

@@ -100,7 +100,7 @@ struct aws_service {
     size_t body_max;           /* of a request, in bytes */
 
     /* NULL: each request is one command, for which the functions below are called. Otherwise only
-     * claims_unsigned is. */
+     * claims_unsigned is, and encode_error for the refusals of base/http/. */
     const struct aws_exchange_functions *exchanges;
 
     /* Returns whether a request with neither a signature nor X-Amz-Target is for this service. The
@@ -134,3 +134,7 @@ struct aws_service {
 /* Makes the response for any reply, also for an error. The caller frees the body. */
 void aws_encode(const struct aws_service *service, const struct aws_recipient *recipient,
                 struct bytes reply, struct aws_response *response);
+
+/* The same for an error. REQUIRES: the body is a valid buffer. */
+void aws_encode_error(const struct aws_service *service, const struct aws_recipient *recipient,
+                      struct aws_error error, struct aws_response *response);

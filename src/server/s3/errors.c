@@ -61,6 +61,7 @@ static struct bytes translate_name(struct bytes name, bool is_presigned)
         {"InvalidAction", "InvalidRequest"},
         {"UnsupportedOperation", "InvalidRequest"},
         {"InvalidParameterValue", "InvalidArgument"},
+        {"MalformedHttpRequest", "BadRequest"},
         {"MalformedQueryString", "InvalidURI"},
         {"RequestEntityTooLarge", "MaxMessageLengthExceeded"},
     };

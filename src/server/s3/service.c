@@ -2,6 +2,7 @@
 #include "base/util/mem.h"
 #include "server/gateway/port.h"
 #include "server/s3/actions.h"
+#include "server/s3/errors.h"
 #include "server/s3/s3.h"
 #include "server/server.h"
 #include "server/session/session.h"
@@ -108,6 +109,21 @@ static bool claims_unsigned(const struct http_request *request)
     return http_request_header(request, "x-amz-target").data == NULL;
 }
 
+static void encode_error(const struct aws_recipient *recipient, struct aws_error refusal,
+                         struct aws_response *response)
+{
+    struct s3_error error =
+        s3_describe_error(refusal, http_request_header(recipient->request, "authorization"));
+    response->status = error.status;
+    response->type = "application/xml";
+    aws_response_add_header(response, "x-amz-request-id", recipient->request_id);
+    xml_begin_document(&response->body, "Error");
+    xml_put_text(&response->body, "Code", error.code);
+    xml_put_text(&response->body, "Message", error.message);
+    xml_put_string(&response->body, "RequestId", recipient->request_id);
+    xml_close(&response->body, "Error");
+}
+
 static const struct aws_exchange_functions EXCHANGE_FUNCTIONS = {
     .open = open_port,
     .close = mem_free,
@@ -128,4 +144,5 @@ const struct aws_service s3_aws_service = {
     .body_max = 4 << 20, /* of XML: 10,000 parts with their checksums, or 1,000 keys */
     .exchanges = &EXCHANGE_FUNCTIONS,
     .claims_unsigned = claims_unsigned,
+    .encode_error = encode_error,
 };

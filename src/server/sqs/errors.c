@@ -40,6 +40,11 @@ static const struct sqs_error_kind errors[] = {
     {"MissingParameter", 400, COMMON "MissingRequiredParameterException", "MissingParameter", NULL},
     {"RequestEntityTooLarge", 413, COMMON "RequestEntityTooLargeException", "RequestEntityTooLarge",
      NULL},
+    {"MalformedHttpRequest", 400, COMMON "MalformedHttpRequestException", "MalformedHttpRequest",
+     NULL},
+    {"RequestHeaderSectionTooLarge", 431, COMMON "MalformedHttpRequestException",
+     "MalformedHttpRequest", NULL},
+    {"RequestTimeout", 408, COMMON "RequestTimeoutException", "RequestTimeout", NULL},
 
     {"QueueDoesNotExist", 400, OWN "QueueDoesNotExist", LEGACY "NonExistentQueue",
      "The specified queue does not exist for this wsdl version."},
