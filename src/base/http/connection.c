@@ -14,6 +14,11 @@ enum {
     TEXT_MAX = 1024,
     UNSCREENED_MAX = 4096, /* bytes of an incomplete body; see http_screen_fn */
     SLOW_BODY_US = 1000 * 1000,
+    STALLED_US = 2 * 1000 * 1000,
+    /* For http_reserve_share. With a limit of 256 MiB, a handler gets all that it wants while at
+     * most 16 MiB are reserved. Then it gets 3.5 MiB, and after 40 others still 1 MiB. */
+    IDLE_SHARE = 16,
+    FREE_SHARE = 32,
 };
 
 #define CONTINUE "HTTP/1.1 100 Continue\r\n\r\n"
@@ -48,10 +53,13 @@ struct http_connection {
     uint64_t timeout_at_us;
     struct stream stream;
     void *owner_state;
-    size_t memory;    /* its part of counters.memory */
-    bool is_screened; /* The present request may send its body. */
-    bool is_last;     /* No request follows the one that is being handled. */
-    bool is_aborted;  /* The connection does not wait until its client takes the response. */
+    struct http_reservation reservation;
+    uint64_t responded_us; /* when the output was made, in microseconds since boot */
+    size_t memory;         /* its part of request_memory */
+    bool was_checked;      /* The deadlines were checked since since_us. */
+    bool is_screened;      /* The present request may send its body. */
+    bool is_last;          /* No request follows the one that is being handled. */
+    bool is_aborted;       /* The connection does not wait until its client takes the response. */
     bool has_logged_in;
 };
 
@@ -76,17 +84,69 @@ static void return_spare(struct buf *buf, struct buf *spare)
     *buf = (struct buf){0};
 }
 
-/* Counts the bodies of the connection. Returns false if they are large, and exceed the limit. */
+/* ---- memory ---- */
+
+static void update_memory_counter(struct http_connections *connections)
+{
+    connections->counters.memory = connections->request_memory + connections->reservations.size;
+}
+
+/* Counts the body of the request. Returns false if it is large, and exceeds the limit. */
 static bool count_memory(struct http_connection *connection)
 {
     struct http_connections *connections = connection->connections;
-    size_t size = connection->state == CLOSED ? 0
-                                              : http_parser_body_size(connection->parser) +
-                                                    connection->body.size + connection->stream.held;
-    connections->counters.memory = connections->counters.memory - connection->memory + size;
+    size_t size = connection->state == CLOSED
+                      ? 0
+                      : http_parser_body_size(connection->parser) + connection->stream.held;
+    connections->request_memory = connections->request_memory - connection->memory + size;
     connection->memory = size;
+    update_memory_counter(connections);
     return size <= READ_SIZE || connections->limits.memory_max == 0 ||
-           connections->counters.memory <= connections->limits.memory_max;
+           connections->request_memory <= connections->limits.memory_max;
+}
+
+static void set_reservation(struct http_connection *connection, size_t size)
+{
+    http_reservation_set(&connection->connections->reservations, &connection->reservation, size);
+    update_memory_counter(connection->connections);
+}
+
+size_t http_reserve_share(struct http_connection *connection, size_t wanted_size)
+{
+    const struct http_reservations *all = &connection->connections->reservations;
+    size_t size = http_reservations_free_size(all) / FREE_SHARE;
+    if (size > wanted_size || all->size <= all->size_max / IDLE_SHARE)
+        size = wanted_size;
+    bool is_small = size <= HTTP_SMALL_RESPONSE_MAX;
+    set_reservation(connection, is_small ? 0 : size);
+    return is_small ? HTTP_SMALL_RESPONSE_MAX : size;
+}
+
+bool http_reserve(struct http_connection *connection, size_t size, void (*notify)(void *state),
+                  void *state)
+{
+    bool is_granted = http_reservation_request(&connection->connections->reservations,
+                                               &connection->reservation, size, notify, state);
+    update_memory_counter(connection->connections);
+    return is_granted;
+}
+
+static bool has_memory_for(const struct http_connection *connection, const struct buf *body)
+{
+    const struct http_reservations *all = &connection->connections->reservations;
+    return body->size <= HTTP_SMALL_RESPONSE_MAX || connection->reservation.size > 0 ||
+           all->size_max == 0 || all->size < all->size_max;
+}
+
+/* A response that was made at the end of a long turn looks old at the first check, although its
+ * client has had no time. */
+static bool withholds_memory(const struct http_connection *connection)
+{
+    const struct http_connections *connections = connection->connections;
+    if (connection->body.size == 0 || http_reservations_free_size(&connections->reservations) > 0)
+        return false;
+    return (connection->was_checked && connection->since_us + STALLED_US <= connections->now_us) ||
+           connection->responded_us + connections->limits.write_us <= connections->now_us;
 }
 
 /* ---- states ---- */
@@ -136,6 +196,7 @@ static void enter(struct http_connection *connection, enum state state)
     struct http_connections *connections = connection->connections;
     connection->state = state;
     connection->since_us = connections->now_us;
+    connection->was_checked = false;
     list_remove(&connection->link);
     list_push_back(state == CLOSED ? &connections->closed : &connections->open, &connection->link);
 }
@@ -160,6 +221,8 @@ static void close_connection(struct http_connection *connection)
     connection->connections->counters.connections--;
     enter(connection, CLOSED);
     (void)count_memory(connection);
+    buf_free(&connection->body);
+    set_reservation(connection, 0);
     if (connection->connections->owner.close != NULL)
         connection->connections->owner.close(connection->owner_state);
 }
@@ -189,7 +252,7 @@ static void finish_writing(struct http_connection *connection)
 {
     return_spare(&connection->head, &connection->connections->spare_head);
     buf_free(&connection->body);
-    (void)count_memory(connection);
+    set_reservation(connection, 0);
     connection->written = 0;
     if (connection->after_writing == CLOSED) {
         close_connection(connection);
@@ -226,8 +289,6 @@ static void write_output(struct http_connection *connection)
         close_connection(connection);
     } else if (rest.size == 0) {
         finish_writing(connection);
-    } else if (connection->memory != connection->body.size && !count_memory(connection)) {
-        drop_connection(connection);
     } else {
         if (connection->written > before)
             enter(connection, WRITING);
@@ -258,6 +319,7 @@ static void forget_request(struct http_connection *connection)
     connection->notify_hangup = connection->notify_timeout = NULL;
     connection->stream = (struct stream){0};
     connection->is_screened = false;
+    (void)count_memory(connection);
 }
 
 static enum state state_after_response(const struct http_connection *connection)
@@ -283,6 +345,8 @@ static void send_response(struct http_connection *connection, struct http_respon
     }
     connection->body = *body;
     *body = (struct buf){0};
+    connection->responded_us = connection->connections->now_us;
+    set_reservation(connection, connection->body.size);
     forget_request(connection);
     begin_writing(connection, after);
 }
@@ -313,7 +377,14 @@ void http_respond(struct http_connection *connection, struct http_response respo
         close_connection(connection);
         return;
     }
-    send_response(connection, response, body, state_after_response(connection));
+    if (has_memory_for(connection, body)) {
+        send_response(connection, response, body, state_after_response(connection));
+    } else {
+        buf_free(body);
+        send_refusal(connection, 503,
+                     "Too many large responses are under way. The request may have taken effect.",
+                     state_after_response(connection));
+    }
     if (connection->is_aborted && connection->state != CLOSED)
         close_connection(connection);
 }
@@ -817,6 +888,7 @@ void http_connections_add(struct http_connections *connections, int fd)
     http_parser_set_body_rules(connection->parser, connections->body_rules,
                                connections->owner_context);
     list_init(&connection->link);
+    http_reservation_init(&connection->reservation);
     enter(connection, connections->tls != NULL ? HANDSHAKE : IDLE);
     if (connections->owner.open != NULL)
         connection->owner_state = connections->owner.open(connections->owner_context, connection,
@@ -844,7 +916,9 @@ void http_connections_close_overdue(struct http_connections *connections)
         list_remove(&connection->link);
         list_push_back(&connections->open, &connection->link);
         void (*notify)(void *state) = connection->notify_timeout;
-        if (is_overdue(connection)) {
+        bool must_close = is_overdue(connection) || withholds_memory(connection);
+        connection->was_checked = true;
+        if (must_close) {
             close_overdue(connection);
         } else if (notify != NULL && connection->timeout_at_us <= connections->now_us) {
             connection->notify_timeout = NULL;
@@ -872,7 +946,6 @@ void http_connections_free_closed(struct http_connections *connections)
         http_parser_free(connection->parser);
         buf_free(&connection->input);
         buf_free(&connection->head);
-        buf_free(&connection->body);
         mem_free(connection);
     }
 }

@@ -11,6 +11,7 @@
 #pragma once
 
 #include "base/http/parser.h"
+#include "base/http/reservation.h"
 #include "base/http/response.h"
 #include "base/net/conn.h"
 #include "base/util/list.h"
@@ -48,10 +49,9 @@ struct http_limits {
         request_us; /* from the first byte of a request to its last; for HANDSHAKE and DRAINING */
     uint64_t write_us; /* without any progress of a response */
     uint64_t idle_us;  /* before and between requests */
-    /* For the bodies of all requests and responses together, in bytes; 0: no limit. At the limit,
-     * large requests that have been incomplete for a second get status 408. If this frees too
-     * little, a large request gets status 503, and a large response that does not fit into its
-     * socket ends the connection. */
+    /* In bytes, for the bodies of all requests, and again for those of all responses; 0: no limit.
+     * At the limit, large requests that have been incomplete for a second get status 408. If this
+     * frees too little, a large request gets status 503. For responses, see http_reserve. */
     size_t memory_max;
 };
 
@@ -101,6 +101,24 @@ void http_note_login(struct http_connection *connection);
  * in receives only what its socket takes at once, so it cannot keep the descriptor. */
 void http_evict(struct http_connection *connection);
 
+/* ---- for handlers with large responses ----
+ *
+ * A handler reserves memory before it makes such a response (base/http/reservation.h). While memory
+ * is short, a connection is closed if its response has made no progress for two seconds, or is
+ * older than write_us. At memory_max, status 503 replaces a large response without a reservation.
+ */
+
+enum { HTTP_SMALL_RESPONSE_MAX = 128 * 1024 }; /* bytes of a body that needs no reservation */
+
+/* Never waits: reserves less than wanted_size if others need memory, too. Returns the size that the
+ * body may have, which is at least HTTP_SMALL_RESPONSE_MAX. */
+size_t http_reserve_share(struct http_connection *connection, size_t wanted_size);
+
+/* Replaces the reservation. Returns false if the handler must wait; `notify` is then called when it
+ * has the memory, unless it has responded before. `notify` must call no function of this file. */
+MUST_USE bool http_reserve(struct http_connection *connection, size_t size,
+                           void (*notify)(void *state), void *state);
+
 /* ---- for handlers that stream ----
  *
  * The handler has the buffers, and so decides about the memory. Deadlines measure progress. */
@@ -144,7 +162,7 @@ struct http_counters {
     uint64_t requests;    /* complete and valid */
     uint64_t bad_requests;
     uint64_t dropped; /* connections closed for a failed handshake, slowness or a limit */
-    uint64_t memory;  /* bytes of the bodies of requests and responses now */
+    uint64_t memory;  /* bytes of the bodies of requests and responses now, with reservations */
 };
 
 struct http_connections {
@@ -167,6 +185,8 @@ struct http_connections {
     uint64_t now_us;  /* in microseconds since boot */
     struct list open; /* ordered by their last change of state */
     struct list closed;
+    size_t request_memory; /* with the buffers of handlers that stream */
+    struct http_reservations reservations;
     struct http_counters counters;
 };
 

@@ -69,6 +69,7 @@ struct http_server *http_server_new(const struct http_options *options)
                                                     .owner_context = options->context};
     list_init(&server->connections.open);
     list_init(&server->connections.closed);
+    http_reservations_init(&server->connections.reservations, options->limits.memory_max);
     listeners_init_empty(&server->listeners);
     server->timer =
         (struct net_source){.fd = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC),

@@ -21,7 +21,8 @@ static struct tls *load_certificates(const struct config *config, struct buf *er
 static const struct metric rows[] = {
     {"aws_connections", METRIC_GAUGE, UNIT_COUNT, AT(connections), "Open connections of aws-port."},
     {"aws_body_memory", METRIC_GAUGE, UNIT_BYTES, AT(memory),
-     "The bodies of the requests and responses that are under way on aws-port."},
+     "The bodies of the requests and responses that are under way on aws-port, with the memory "
+     "that is reserved for responses."},
     {"aws_requests", METRIC_COUNTER, UNIT_COUNT, AT(requests), "Valid HTTP requests on aws-port."},
     {"aws_bad_requests", METRIC_COUNTER, UNIT_COUNT, AT(bad_requests),
      "Requests on aws-port that were not valid HTTP, or too large."},

@@ -95,6 +95,11 @@ static void handle_reply(void *owner, struct bytes reply)
 {
     struct aws_client *client = owner;
     const struct aws_service *service = service_of(client);
+    if (reply.size == 0) {
+        client->has_large_reply = true;
+        aws_client_submit(client, 0);
+        return;
+    }
     if (client->exchange != NULL) {
         service->exchanges->handle_reply(client->exchange, reply);
         return;
@@ -208,7 +213,7 @@ void aws_handle_request(void *context, struct http_connection *connection,
     struct aws *aws = context;
     struct aws_client *client = http_connection_state(connection);
     client->request = request;
-    client->has_hung_up = false;
+    client->has_hung_up = client->has_large_reply = false;
     client->correction_count = 0;
     client->verified_s = 0;
     buf_clear(&client->signature_error);
@@ -236,6 +241,26 @@ static const char *log_in(void *owner, struct session *session)
     return error;
 }
 
+static void resume_request(void *state)
+{
+    struct aws_client *client = state;
+    gateway_session_resume(client->gateway_session);
+}
+
+/* Nobody knows the size of a reply in advance. If each read reserved its largest one, small reads
+ * would wait behind large ones. */
+static void reserve_memory(struct aws_client *client)
+{
+    struct aws_call *call = &client->call;
+    if (call->read_growth > 0 && !client->has_large_reply) {
+        size_t size = http_reserve_share(client->connection, call->response_size);
+        gateway_session_limit_reply(client->gateway_session, size / call->read_growth);
+    } else if (!http_reserve(client->connection, call->response_size, resume_request, client)) {
+        gateway_session_suspend(client->gateway_session);
+        call->hangup = AWS_HANGUP_CANCELS_IF_SLOW; /* Former clients must not fill the queue. */
+    }
+}
+
 static const char *decode(void *owner, const struct bytes **argv, int *argc)
 {
     struct aws_client *client = owner;
@@ -243,6 +268,8 @@ static const char *decode(void *owner, const struct bytes **argv, int *argc)
         return (const char *)client->call_error.data;
     *argv = aws_call_argv(&client->call);
     *argc = aws_call_argc(&client->call);
+    if (client->call.response_size > 0)
+        reserve_memory(client);
     if (client->has_hung_up) /* while the request waited for its login */
         handle_hangup(client);
     return NULL;

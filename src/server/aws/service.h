@@ -42,6 +42,10 @@ struct aws_call {
     const uint8_t *varying_argument;
     int varying_count; /* The same holds for so many arguments at the end. */
     enum aws_hangup hangup;
+    size_t response_size; /* about that of its largest response; 0: it reserves no memory */
+    /* Only if the command changes nothing: by what factor the response may be larger than the
+     * reply. The call is then first executed with the memory that it gets without a wait. */
+    size_t read_growth;
     struct buf arguments; /* an array of struct bytes */
     struct buf text;      /* the arguments that are not a part of the request */
 };

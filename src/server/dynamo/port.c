@@ -83,6 +83,38 @@ static bool find_route(struct aws_call *call, struct bytes body,
     return is_valid || aws_refuse(error, failure.code, "%s", failure.message);
 }
 
+/* Counts the members ReturnValues and ReturnValuesOnConditionCheckFailure, at any depth. */
+static size_t count_returned_items(const struct json_document *document)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < document->count; i++) {
+        const struct json_value *value = &document->values[i];
+        count += bytes_start_with(value->name, BYTES_LITERAL("ReturnValues")) &&
+                 !bytes_equal(value->text, BYTES_LITERAL("NONE"));
+    }
+    return count;
+}
+
+/* Escapes and short values can make the JSON of items some times larger than these sizes. */
+static void estimate_response(struct aws_call *call, const struct json_document *document)
+{
+    enum {
+        ITEM_SIZE = 400 << 10,
+        PAGE_SIZE = 4 << 20,
+        REASONS_SIZE = 8 << 20,
+        BATCH_SIZE = 24 << 20
+    };
+    const struct dynamo_action *action = call->action;
+    if (!action->writes) {
+        bool is_batch = action->route == ROUTE_OF_BATCH || action->route == ROUTE_OF_TRANSACTION;
+        call->response_size = is_batch ? BATCH_SIZE : PAGE_SIZE;
+        call->read_growth = 1;
+    } else if (action->route > ROUTE_EMPTY) {
+        size_t size = count_returned_items(document) * ITEM_SIZE;
+        call->response_size = size < REASONS_SIZE ? size : REASONS_SIZE;
+    }
+}
+
 static bool decode(struct aws_call *call, const struct http_request *request,
                    const struct aws_additions *additions, struct aws_document *document,
                    struct buf *error)
@@ -97,6 +129,7 @@ static bool decode(struct aws_call *call, const struct http_request *request,
         call->hangup = AWS_HANGUP_CANCELS_IF_SLOW;
     if (action->route > ROUTE_EMPTY && !find_route(call, body, additions, &document->tree, error))
         return false;
+    estimate_response(call, &document->tree);
     if (action->function == dynamo_describe_endpoints) {
         response_open(&call->text, NULL, '{');
         response_text(&call->text, "Address", request->host);

@@ -18,6 +18,8 @@ struct gateway_session {
     enum gateway_state state;
     const struct bytes *command; /* of gateway_session_submit; NULL: the request is decoded */
     struct parsed_request parsed;
+    struct config_output_limit reply_limit; /* of this request; hard 0: that of the directive */
+    bool is_suspended;
     uint64_t last_active_us; /* in microseconds since boot */
 };
 
@@ -50,7 +52,34 @@ void gateway_session_submit(struct gateway_session *gateway_session, const struc
     ASSERT(gateway_session->state == GATEWAY_IDLE);
     gateway_session->state = GATEWAY_SUBMITTED;
     gateway_session->command = command;
+    gateway_session->reply_limit.hard = 0;
     parsed_request_init(&gateway_session->parsed, command, 1, size);
+    gateway_session_resume(gateway_session);
+}
+
+static const struct config_output_limit *output_limit(const struct session *session)
+{
+    const struct config_output_limit *own = &gateway_session_of(session)->reply_limit;
+    return own->hard != 0
+               ? own
+               : &session->sessions->config->client_output_buffer_limit[CONFIG_CLIENT_NORMAL];
+}
+
+void gateway_session_limit_reply(struct gateway_session *gateway_session, size_t size_max)
+{
+    uint64_t configured = output_limit(gateway_session->session)->hard;
+    if (configured == 0 || size_max < configured)
+        gateway_session->reply_limit.hard = size_max;
+}
+
+void gateway_session_suspend(struct gateway_session *gateway_session)
+{
+    gateway_session->is_suspended = true;
+}
+
+void gateway_session_resume(struct gateway_session *gateway_session)
+{
+    gateway_session->is_suspended = false;
     if (!gateway_session->session->is_closing_soon)
         session_make_runnable(gateway_session->session);
 }
@@ -85,7 +114,8 @@ static void attempt_request(struct gateway_session *gateway_session)
     if (error == NULL && gateway_session->command != NULL)
         error = decode_request(gateway_session);
     if (error == NULL) {
-        if (session_may_execute_request(session)) /* `decode` may have closed the session. */
+        /* `decode` may have closed or suspended the session. */
+        if (session_may_execute_request(session) && !gateway_session->is_suspended)
             session_continue(session);
         return;
     }
@@ -122,7 +152,8 @@ static void execute_request(struct gateway_session *gateway_session)
         lookup_command(session, gateway_session->command, 1, &gateway_session->parsed);
         session_set_request(session, gateway_session->command, 1, &gateway_session->parsed);
     }
-    if (session_may_execute_request(session) && session->request_state == REQUEST_READY)
+    if (session_may_execute_request(session) && session->request_state == REQUEST_READY &&
+        !gateway_session->is_suspended)
         attempt_request(gateway_session);
     session_handle_output_change(session);
 }
@@ -147,10 +178,12 @@ static bool awaits_reply(const struct session *session)
 
 static void handle_output(struct session *session)
 {
-    bool has_reply = gateway_session_of(session)->state == GATEWAY_EXECUTING &&
+    const struct gateway_session *gateway_session = gateway_session_of(session);
+    bool is_truncated = output_stays_truncated(&session->output);
+    bool has_reply = gateway_session->state == GATEWAY_EXECUTING &&
                      session->request_state == REQUEST_NONE && !awaits_reply(session) &&
-                     output_unsent_size(&session->output) > 0;
-    if (output_stays_truncated(&session->output)) {
+                     (output_unsent_size(&session->output) > 0 || is_truncated);
+    if (is_truncated && gateway_session->reply_limit.hard == 0) {
         stats_count(session->sessions->stats, STAT_OUTPUT_LIMIT_CLOSES, 1);
         session_log_close_reason(session, LOG_LEVEL_WARNING,
                                  "its reply exceeds client-output-buffer-limit");
@@ -177,9 +210,12 @@ static void pass_reply(struct gateway_session *gateway_session)
     }
     if (joined.size > 0)
         buf_append(&joined, piece);
+    struct bytes reply = joined.size > 0 ? buf_bytes(&joined) : piece;
+    if (output_is_truncated(output))
+        reply.size = 0;
+    output_forget_truncation(output);
     gateway_session->state = GATEWAY_IDLE;
-    gateway_session->functions->reply(gateway_session->owner,
-                                      joined.size > 0 ? buf_bytes(&joined) : piece);
+    gateway_session->functions->reply(gateway_session->owner, reply);
     output_remove_sent(output, piece.size);
     if (output_memory(output) > OUTPUT_STEP)
         output_free_if_empty(output);
@@ -253,6 +289,7 @@ void gateway_sessions_init(struct gateway_sessions *gateway_sessions, struct req
                                                          .handle_output = handle_output,
                                                          .unwritten_size = unwritten_size,
                                                          .can_stream = can_stream,
+                                                         .output_limit = output_limit,
                                                          .format_address = format_address,
                                                          .find_presence = find_presence,
                                                          .describe = describe};

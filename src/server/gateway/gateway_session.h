@@ -22,9 +22,10 @@ struct gateway_session_functions {
     /* Called once for a request, after its first successful login, so a client without access
      * causes no decoding. Sets the arguments, which are borrowed until `reply` or `closed`, and
      * returns NULL. Otherwise returns the error that becomes the reply. May call
-     * gateway_session_close. */
+     * gateway_session_close, gateway_session_limit_reply and gateway_session_suspend. */
     const char *(*decode)(void *owner, const struct bytes **argv, int *argc);
-    /* `reply` is in RESP3, and is valid during the call. */
+    /* `reply` is in RESP3, and is valid during the call. It is empty if it has exceeded the size of
+     * gateway_session_limit_reply. */
     void (*reply)(void *owner, struct bytes reply);
     /* The gateway session is freed. If its request has no reply, it may or may not have taken
      * effect. */
@@ -46,6 +47,14 @@ struct gateway_session *gateway_session_open(struct gateway_sessions *gateway_se
  */
 void gateway_session_submit(struct gateway_session *gateway_session, const struct bytes *command,
                             size_t size);
+
+/* Only for a request that changes nothing: a larger reply is discarded where it is made, also at
+ * another node. size_max: in bytes, above 0. */
+void gateway_session_limit_reply(struct gateway_session *gateway_session, size_t size_max);
+
+/* The decoded request is not executed before gateway_session_resume, which is legal at any time. */
+void gateway_session_suspend(struct gateway_session *gateway_session);
+void gateway_session_resume(struct gateway_session *gateway_session);
 
 /* Ends the session soon, and cancels its request if that is possible. A blocked request takes
  * nothing any more, unless another node executes it just now. */

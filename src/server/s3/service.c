@@ -7,6 +7,9 @@
 #include "server/server.h"
 #include "server/session/session.h"
 
+/* XML may need six bytes for each byte of 1,000 keys. Downloads have transfers.h instead. */
+enum { XML_GROWTH = 6, LISTING_SIZE = 8 << 20 };
+
 static bool read_content(struct exchange *x)
 {
     if (x->request.http->is_streamed)
@@ -37,6 +40,11 @@ static bool decode(void *exchange, struct aws_call *call, const struct aws_addit
     struct exchange *x = exchange;
     if (!x->has_begun)
         begin_action(x, additions);
+    if (x->has_command && strcmp(x->action->method, "GET") == 0 &&
+        x->action->begin != s3_begin_download) {
+        call->response_size = LISTING_SIZE;
+        call->read_growth = XML_GROWTH;
+    }
     return exchange_make_call(x, call, additions, error);
 }
 

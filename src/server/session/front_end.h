@@ -52,7 +52,8 @@ struct front_end_functions {
     size_t (*unwritten_size)(const struct session *session);
     /* See session_can_stream. NULL: always true. */
     bool (*can_stream)(const struct session *session);
-    /* Only with has_remote_clients: returns the limit that the client's node has sent. */
+    /* With has_remote_clients, returns the limit that the client's node has sent. NULL: the limit
+     * is that of client-output-buffer-limit. */
     const struct config_output_limit *(*output_limit)(const struct session *session);
     /* Moves the buffer with the arguments of the request to *out, which is empty, if the buffer has
      * nothing else. Otherwise returns false. NULL: always false. */

@@ -132,6 +132,12 @@ static inline bool output_is_truncated(const struct output *output)
     return output->bound.is_exceeded;
 }
 
+/* For a caller that has removed the truncated reply instead, and keeps the client. */
+static inline void output_forget_truncation(struct output *output)
+{
+    output->bound.is_exceeded = false;
+}
+
 /* Like output_is_truncated, but also valid while the request is suspended. If a limit of the server
  * has truncated its reply, the request may still replace the reply by an error. */
 static inline bool output_stays_truncated(const struct output *output)

@@ -175,7 +175,7 @@ void session_make_runnable(struct session *session)
 
 const struct config_output_limit *session_output_limit(const struct session *session)
 {
-    if (session->front_end->has_remote_clients)
+    if (session->front_end->functions->output_limit != NULL)
         return session->front_end->functions->output_limit(session);
     enum config_client_class class =
         session_is_subscribed(session) ? CONFIG_CLIENT_PUBSUB : CONFIG_CLIENT_NORMAL;

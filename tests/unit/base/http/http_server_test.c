@@ -22,6 +22,7 @@ enum {
     BODY_MAX = 1000,
     MEMORY_MAX = 80000,
     BIG_SIZE = 32 << 20, /* more than the buffers of two sockets */
+    RESPONSES_MAX = 3 * BIG_SIZE,
     SECOND_US = 1000 * 1000,
     REQUEST_S = 10,
     WRITE_S = 20,
@@ -47,7 +48,7 @@ struct bench {
     struct sockaddr_in address;
     uint64_t now_us;
     struct http_connection *held[CONNECTIONS_MAX];
-    uint64_t held_count, hangups;
+    uint64_t held_count, hangups, grants;
     struct stream streams[CONNECTIONS_MAX + 1];
     uint64_t stream_count;
     struct buf received; /* with a terminator after its size */
@@ -82,6 +83,11 @@ static void send_big(void *context, struct http_connection *connection,
 static void count_hangup(void *state)
 {
     ((struct bench *)state)->hangups++;
+}
+
+static void count_grant(void *state)
+{
+    ((struct bench *)state)->grants++;
 }
 
 static void hold(void *context, struct http_connection *connection,
@@ -218,6 +224,11 @@ static int open_bench(void **state)
 static int open_bench_with_little_memory(void **state)
 {
     return open_limited_bench(state, MEMORY_MAX, MEMORY_MAX);
+}
+
+static int open_bench_for_responses(void **state)
+{
+    return open_limited_bench(state, MEMORY_MAX, RESPONSES_MAX);
 }
 
 static void release(struct bench *bench)
@@ -643,8 +654,6 @@ static void at_the_limit_of_memory_only_large_bodies_are_refused(void **state)
     expect_text(receive(bench, second, NULL), "HTTP/1.1 503 ");
     send_text(first, "x");
     expect_text(receive(bench, first, "x]"), "HTTP/1.1 200 ");
-    send_text(first, GET("/big"));
-    serve_until(bench, &counters(bench)->dropped, 2);
     assert_int_equal(counters(bench)->memory, 0);
     (void)close(first);
     (void)close(second);
@@ -662,6 +671,105 @@ static void at_the_limit_of_memory_a_slow_body_is_refused_first(void **state)
     expect_text(receive(bench, slow, NULL), "HTTP/1.1 408 ");
     (void)close(slow);
     (void)close(fast);
+}
+
+/* ---- the memory of responses ---- */
+
+/* The handler of the new connection is held, and has a reservation. */
+static int connect_with_reservation(struct bench *bench, size_t size, bool is_granted)
+{
+    int fd = connect_and_send(bench, GET("/hold"));
+    assert_int_equal(http_reserve(bench->held[bench->held_count - 1], size, count_grant, bench),
+                     is_granted);
+    return fd;
+}
+
+static int begin_big_response(struct bench *bench)
+{
+    int fd = connect_with_reservation(bench, 1, true);
+    send_big(bench, bench->held[--bench->held_count], NULL);
+    while (has_work(bench, 1))
+        serve(bench);
+    return fd;
+}
+
+static void read_some(struct bench *bench, int fd)
+{
+    for (size_t size = 0; size < BIG_SIZE / 64; serve(bench)) {
+        ssize_t got = recv(fd, buf_reserve(&bench->received, 1 << 18), 1 << 18, MSG_DONTWAIT);
+        assert_true(got > 0 || (got < 0 && errno == EAGAIN));
+        size += got > 0 ? (size_t)got : 0;
+    }
+}
+
+static void a_stalled_client_is_closed_only_while_memory_is_short(void **state)
+{
+    struct bench *bench = *state;
+    int stalled = begin_big_response(bench);
+    for (int i = 0; i < 5; i++)
+        pass_seconds(bench, 1);
+    assert_int_equal(counters(bench)->dropped, 0);
+    int reader = begin_big_response(bench);
+    int waiting = connect_with_reservation(bench, BIG_SIZE, false);
+    for (int i = 0; i < WRITE_S - 1; i++) {
+        pass_seconds(bench, 1);
+        read_some(bench, reader);
+        assert_true(counters(bench)->dropped == 1 && bench->grants == 1);
+    }
+    pass_seconds(bench, 1); /* The reader now has had its time, too. */
+    assert_true(counters(bench)->dropped == 2 && counters(bench)->memory == BIG_SIZE);
+    release(bench);
+    assert_int_equal(counters(bench)->memory, 0);
+    (void)close(stalled);
+    (void)close(reader);
+    (void)close(waiting);
+}
+
+static void reservations_wait_unless_they_are_small(void **state)
+{
+    struct bench *bench = *state;
+    int fds[] = {connect_with_reservation(bench, RESPONSES_MAX / 2 - 1, true),
+                 connect_with_reservation(bench, RESPONSES_MAX / 256 + 1, true),
+                 connect_with_reservation(bench, RESPONSES_MAX / 256, true),
+                 connect_with_reservation(bench, RESPONSES_MAX / 256 + 1, false)};
+    assert_int_equal(http_reserve_share(bench->held[2], BIG_SIZE), HTTP_SMALL_RESPONSE_MAX);
+    release(bench); /* The last one responds first, which ends its wait. */
+    assert_true(bench->grants == 0 && counters(bench)->memory == 0);
+    send_text(fds[0], GET("/hold"));
+    serve_until(bench, &bench->held_count, 1);
+    assert_int_equal(http_reserve_share(bench->held[0], BIG_SIZE), BIG_SIZE);
+    for (size_t i = 0; i < COUNT_OF(fds); i++)
+        (void)close(fds[i]);
+}
+
+static void the_oldest_and_the_newest_waiting_reservation_alternate(void **state)
+{
+    struct bench *bench = *state;
+    struct http_reservations all;
+    struct http_reservation each[6];
+    http_reservations_init(&all, 2);
+    for (size_t i = 0; i < COUNT_OF(each); i++) {
+        http_reservation_init(&each[i]);
+        assert_int_equal(http_reservation_request(&all, &each[i], 1, count_grant, bench), i == 0);
+    }
+    static const size_t order[] = {0, 1, 5, 2, 4, 3};
+    for (size_t i = 0; i < COUNT_OF(order); i++) {
+        assert_true(each[order[i]].size == 1 && all.size == 1 && bench->grants == i);
+        http_reservation_set(&all, &each[order[i]], 0);
+    }
+}
+
+static void at_the_limit_only_a_large_response_without_a_reservation_is_refused(void **state)
+{
+    struct bench *bench = *state;
+    int first = connect_with_reservation(bench, RESPONSES_MAX, true);
+    expect(bench, GET("/big"), 503, "may have taken effect");
+    expect(bench, POST "Content-Length: 2\r\n\r\nab", 200, "[h||ab]");
+    int upload = begin_large_request(bench, MEMORY_MAX / 2);
+    send_text(upload, "x");
+    expect_text(receive(bench, upload, "x]"), "HTTP/1.1 200 ");
+    (void)close(first);
+    (void)close(upload);
 }
 
 /* ---- streams ---- */
@@ -861,6 +969,14 @@ int main(void)
                                         open_bench_with_little_memory, close_bench),
         cmocka_unit_test_setup_teardown(at_the_limit_of_memory_a_slow_body_is_refused_first,
                                         open_bench_with_little_memory, close_bench),
+        cmocka_unit_test_setup_teardown(a_stalled_client_is_closed_only_while_memory_is_short,
+                                        open_bench_for_responses, close_bench),
+        cmocka_unit_test_setup_teardown(reservations_wait_unless_they_are_small,
+                                        open_bench_for_responses, close_bench),
+        cmocka_unit_test_setup_teardown(
+            at_the_limit_only_a_large_response_without_a_reservation_is_refused,
+            open_bench_for_responses, close_bench),
+        TEST(the_oldest_and_the_newest_waiting_reservation_alternate),
         TEST(a_streamed_body_has_no_limit_and_leaves_its_connection_usable),
         TEST(the_handler_of_a_stream_decides_about_100_continue),
         TEST(the_rest_of_a_refused_body_is_never_taken_for_a_request),
