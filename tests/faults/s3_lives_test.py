@@ -178,7 +178,7 @@ def test_a_grown_cluster_serves_and_sweeps_objects_also_at_nodes_without_their_s
             same(upload.finish().status, 200)
             same_bytes(reader.finish(), BODY)
         files.objects["new"] = BODY
-        assert all(len(voters) == 3 for voters in holders(nodes)[1:])
+        wait_for(lambda: all(len(voters) == 3 for voters in holders(nodes)[1:]), what="the moves")
         for number in nodes.servers:
             files.use(nodes.s3(number)).put("old", BODY[number:MIB + 100])
             files.check(nodes.s3(number))

@@ -313,7 +313,7 @@ def test_a_grown_cluster_serves_tables_also_at_nodes_without_their_shards():
     with DynamoCluster(5) as nodes:
         orders = Orders(nodes.dynamo(1)).create().fill(200)
         grow(nodes)
-        assert all(len(voters) == 3 for voters in holders(nodes)[1:])
+        wait_for(lambda: all(len(voters) == 3 for voters in holders(nodes)[1:]), what="the moves")
         for number in nodes.servers:
             orders.table = orders.through(nodes.dynamo(number))
             orders.fill(30, version=number, first=40 * number)
