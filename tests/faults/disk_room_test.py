@@ -102,10 +102,11 @@ def fill_table(client):
 
 
 def fill_bucket(client):
-    """The record of the command is empty (src/data/bucket/FORMAT.md)."""
+    """The record of the command is empty (src/data/bucket/FORMAT.md). Larger objects would keep
+    their pieces for 15 minutes (s3_room_test.py)."""
     run(client, [("S3", "CREATEBUCKET", "big", "", ""),
                  *(("S3", "PUTOBJECT", f"big/{n}", bytes(63), "", "", noise(n, 16), 0,
-                    noise(n, 100000)) for n in range(COUNT // 200))])
+                    noise(n, 50000)) for n in range(COUNT // 100))])
 
 
 STRINGS = adding("MSET", words=lambda n: (n, noise(n)))
@@ -161,7 +162,7 @@ CASES = {  # name: (fill, delete at least nine tenths, directives)
     "PurgeQueue": (fill_queue, once("SQS", "PurgeQueue", "q")),
     "DeleteTable": (fill_table, once("DYNAMO", "DeleteTable", '{"TableName": "big"}')),
     "DeleteObject": (fill_bucket,
-                     each(lambda n: ("S3", "DELETEOBJECT", f"big/{n}", ""), range(COUNT // 200))),
+                     each(lambda n: ("S3", "DELETEOBJECT", f"big/{n}", ""), range(COUNT // 100))),
 }
 
 

@@ -50,7 +50,7 @@ const struct command s3_actions[] = {
      .flags = CMD_WRITE, .runs = RUN_SUSPENDS | RUN_MAKES_ROOM},
     {ROW("deleteobject", 4, s3_delete_object, "name if-match", "O(N) for N parts",
          "Deletes an object."), DELETES},
-    {ROW("deleteobjects", -5, s3_delete_objects, "bucket key if-match [key if-match ...]",
+    {ROW("deleteobjects", -5, s3_delete_objects, "bucket object if-match [object if-match ...]",
          "O(N) for N objects", "Deletes up to 1,000 objects."), DELETES},
     {ROW("discard", 4, s3_discard, "name id", "O(1)",
          "Gives up the pieces of an incomplete object or part."), DELETES},
