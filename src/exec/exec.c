@@ -228,7 +228,7 @@ bool exec_new(struct exec **out, const struct exec_options *options, struct buf 
                            .report_damaged_pages = faults_report_damaged_pages,
                            .read_index = service_reads_read_index,
                            .begin_large_read = service_reads_begin_large_read,
-                           .expect_service_work = task_expect_service_work,
+                           .expect_service_work = service_reads_expect_work,
                            .load_keys = service_reads_load_keys,
                            .begin_long_work = lend_move_to_helper,
                            .end_long_work = lend_return_to_loop,

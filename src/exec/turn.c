@@ -79,6 +79,7 @@ void exec_begin_turn(struct exec *exec, struct turn_time now)
     schedule_begin_turn(exec);
     large_requests_begin_turn(&exec->tasks->large_requests);
     large_requests_begin_turn(&exec->tasks->large_reads);
+    exec->tasks->service_work = 0;
     if (exec->shard_count > 1)
         coordinators_begin_turn(exec->coordinators);
     EXEC_FOR_EACH_ACTIVE(exec, es) {

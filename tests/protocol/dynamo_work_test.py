@@ -1,13 +1,15 @@
 """The limits of the work of one request on tables, and of the JSON of its response. The server
 counts its steps (work.py), which also shows a loop that the expressions do not count."""
 
+import contextlib
 import json
+import select
 from decimal import Decimal
 
 import pytest
 
 import work
-from dynamo import expressions, item, plain
+from dynamo import client_of, expressions, item, plain
 from dynamo_cases import OK, check_requests, client_of_shared
 from quoin import free_port, same
 
@@ -152,6 +154,33 @@ def test_a_request_on_many_large_items_lets_the_loop_take_turns(dynamo, bounded)
             ("TransactWriteItems", {"TransactItems": steps_of("Delete", range(20))})]:
         bounded(SLICE_STEPS, dynamo, action, ReturnConsumedCapacity="INDEXES", **members)
     same(table.scan(), [])
+
+
+def test_many_requests_on_one_large_item_share_the_work_of_a_turn(server, dynamo, bounded):
+    def read_together():
+        for client in clients:
+            client.send(request)
+        return [client.receive().status for client in clients]
+    fill_by_copies(dynamo.create("one", "p:N"), 1, a=NULLS)
+    request = dynamo.request("GetItem", TableName="one", Key=item(p=0), ProjectionExpression="p")
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(client_of(server)) for _ in range(30)]
+        same(bounded(SLICE_STEPS, read_together), [200] * 30)
+
+
+def test_other_requests_do_not_wait_for_the_queue_of_large_reads(server, r, dynamo):
+    fill_by_copies(dynamo.create("one", "p:N"), 4, a=NULLS)
+    request = dynamo.request("BatchGetItem", RequestItems={"one": {
+        "Keys": [item(p=p) for p in range(4)], "ProjectionExpression": "p"}})
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(client_of(server)) for _ in range(12)]
+        for client in clients:
+            client.send(request)
+        sockets = [client.connection.sock for client in clients]
+        select.select(sockets, [], [])
+        same(r("EXISTS", "missing"), 0)
+        assert len(select.select(sockets, [], [], 0)[0]) < len(clients) / 2
+        same([client.receive().status for client in clients], [200] * 12)
 
 
 def test_responses_are_limited_by_the_size_of_their_json(dynamo, bounded):

@@ -51,8 +51,7 @@ static bool get_values(struct dynamo_request *r, const struct bytes *keys, size_
         bytes_of(limit, size_max == ANY_ITEM_SIZE || r->is_large_read ? 0 : sizeof(limit));
     bool is_known = true, is_large = false;
     for (size_t i = 0; i < count && !has_ended(r->c); i++) {
-        is_known &= service_query(r->c, &dynamo_get_query, keys[i], data, &values[i]) &&
-                    request_expect_item(r->c, values[i].size);
+        is_known &= service_query(r->c, &dynamo_get_query, keys[i], data, &values[i]);
         is_large |= data.size > 0 && bytes_equal(buf_bytes(&values[i]), TOO_LARGE);
     }
     if (!is_known || has_ended(r->c) || (is_large && !service_begin_large_read(r->c)))
@@ -62,7 +61,7 @@ static bool get_values(struct dynamo_request *r, const struct bytes *keys, size_
         if (!bytes_equal(buf_bytes(&values[i]), TOO_LARGE))
             continue;
         buf_clear(&values[i]);
-        is_known &= dynamo_get(r, keys[i], &values[i]) && request_expect_item(r->c, values[i].size);
+        is_known &= dynamo_get(r, keys[i], &values[i]);
     }
     return is_known && !has_ended(r->c);
 }
@@ -74,6 +73,7 @@ bool dynamo_get_items(struct dynamo_request *r, const struct bytes *keys, size_t
         service_load_keys(r->c, keys, count);
     if (!get_values(r, keys, count, small_size_max, items))
         return false;
+    /* Only now may other requests run, because a transaction must read all items at once. */
     for (size_t i = 0; i < count; i++) {
         if (!request_expect_item(r->c, items[i].size))
             return false;

@@ -48,10 +48,10 @@ bool service_permits_key(struct call *c, struct bytes name, uint32_t key_flags);
  * action that writes, or is part of a transaction or script, never waits. */
 MUST_USE bool service_begin_large_read(struct call *c);
 
-/* To be called before each part of an action that may take long in all. The unit is that of
- * call_expect_work. After each slice of work, the task waits for the next turn, and keeps its
- * shard. So objects that the call has found are invalid afterwards. Returns false if it is aborted.
- */
+/* To be called before each part of an action that may take long, in the unit of call_expect_work.
+ * If the actions of this turn have done a slice of work, the task waits for the next turn. Objects
+ * that the call has found are invalid afterwards. After service_begin_large_read, other requests
+ * may change its keys meanwhile. Returns false if the call is aborted. */
 MUST_USE static inline bool service_expect_work(struct call *c, uint64_t work)
 {
     if (work > 0 && !c->is_aborted)

@@ -302,3 +302,20 @@ bool service_reads_begin_large_read(struct call *c)
         call_fail_pages(c, CALL_STARTS_AGAIN);
     return false;
 }
+
+/* ---- long work ---- */
+
+void service_reads_expect_work(struct call *c, uint64_t work)
+{
+    struct task *task = task_of(c);
+    struct tasks *tasks = task->exec->tasks;
+    if (tasks->service_work >= c->env->long_work_min) {
+        bool releases = tasks->large_reads.owner == task->request && may_release_shard(task);
+        struct release release = releases ? release_shard(task) : (struct release){0};
+        schedule_turn_now(task->exec);
+        (void)!task_wait_for_next_turn(task, TASK_KEEPS_NOTHING);
+        if (releases)
+            lock_shard_again(task, release);
+    }
+    tasks->service_work += work;
+}

@@ -22,3 +22,7 @@ void service_reads_load_keys(struct call *c, const struct bytes *keys, size_t co
 
 /* Implements call_env.begin_large_read, for a task of one shard and for a coordinator. */
 bool service_reads_begin_large_read(struct call *c);
+
+/* Implements call_env.expect_service_work. Of all tasks, only a large read releases its shard. So
+ * other requests do not wait for the whole queue of these reads, and only one keeps its copies. */
+void service_reads_expect_work(struct call *c, uint64_t work);

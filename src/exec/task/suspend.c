@@ -93,17 +93,6 @@ enum task_wake task_wait_for_next_turn(struct task *task, enum task_keeps keeps)
     return task_suspend(task, keeps);
 }
 
-void task_expect_service_work(struct call *c, uint64_t work)
-{
-    struct task *task = task_of(c);
-    if (task->slice_work >= c->env->long_work_min) {
-        task->slice_work = 0;
-        schedule_turn_now(task->exec);
-        (void)!task_wait_for_next_turn(task, TASK_KEEPS_NOTHING);
-    }
-    task->slice_work += work;
-}
-
 static enum task_wake wait_without_suspicion(struct task *task, enum task_keeps keeps)
 {
     task->suspicion.awaits_log = true;

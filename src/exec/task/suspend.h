@@ -78,9 +78,6 @@ MUST_USE enum task_wake task_wait_until_flushed(struct task *task);
 /* Implements call_env.load_cold_key. */
 bool task_load_cold_key(struct call *c, uint64_t order, struct bytes key, bool needs_value);
 
-/* Implements call_env.expect_service_work. */
-void task_expect_service_work(struct call *c, uint64_t work);
-
 /* Aborts the task: it changes nothing more, and its reply is discarded. The reason is the shard
  * `lost`, which this node no longer leads or whose replica it can no longer read. */
 void task_abort(struct task *task, struct exec_shard *lost);

@@ -82,7 +82,6 @@ struct task {
     const char *lost_text;   /* the error that the client gets after an abort; NULL: a redirect */
     /* Position in the ring of unapplied changes where the changes of the task start. */
     uint64_t changes_from;
-    uint64_t slice_work;  /* of service_expect_work, since it has last suspended the task */
     uint32_t shard_count; /* when the task began; it uses no shard that is added later */
     /* For each of these shards, the newest entry that the reply depends on. Index 0: none. */
     struct exec_gate gates[];
@@ -96,7 +95,8 @@ struct tasks {
     struct list offloads;             /* active offloads, including those of aborted tasks */
     struct poison_detector poison;
     struct large_requests large_requests, large_reads;
-    bool wants_flush; /* A task waits in task_wait_until_flushed. */
+    uint64_t service_work; /* that service_expect_work has announced in this turn */
+    bool wants_flush;      /* A task waits in task_wait_until_flushed. */
 };
 
 struct tasks *tasks_new(void);
