@@ -139,7 +139,11 @@ def test_a_full_disk_refuses_new_items_but_not_reads_and_deletions():
         table.fill({"p": number, "g": 1} for number in range(3))
         table.put(p=7, large="x" * 5000)
         wide = dynamo.create("wide", "p:N", **{f"by_{n}": ("g:N",) for n in range(20)})
+        transaction = dict(TransactItems=[{"Put": {"TableName": "wide", "Item": item(p=1)}}],
+                           ClientRequestToken="token", invocation="transaction")
+        dynamo("TransactWriteItems", **transaction)
         refuse_writes(server.nodes)
+        same(dynamo("TransactWriteItems", **transaction), {})
         for returning in (dict(ReturnValues="ALL_OLD"),
                           dict(ConditionExpression="attribute_not_exists(p)",
                                ReturnValuesOnConditionCheckFailure="ALL_OLD")):

@@ -228,6 +228,26 @@ def test_a_retry_gets_the_first_answer_after_its_table_was_deleted(dynamo, new_k
          else [NOT_FOUND] * 4)
 
 
+def test_the_retry_of_a_write_to_two_tables_finds_its_token_after_one_has_new_keys(dynamo, tables):
+    def put(table, n, **attributes):
+        return {"TableName": table, "Item": item(p=n, q=n + 100, **attributes)}
+    calls = [call for n in range(0, 24, 3) for call in (
+        ("BatchWriteItem", {"invocation": f"batch {n}", "RequestItems": {
+            name: [{"PutRequest": {"Item": put(name, n)["Item"]}}] for name in ("one", "two")}}),
+        ("TransactWriteItems", {"TransactItems": [{"Put": put("one", n + 1)},
+                                                  {"Put": put("two", n + 1)}],
+                                "invocation": f"transaction {n}"}),
+        ("TransactWriteItems", {"TransactItems": [{"Put": put("one", n + 2, v="text")},
+                                                  {"Put": put("two", n + 2)}],
+                                "ClientRequestToken": f"two tables {n}"}))]
+    answers = [dynamo(action, **members) for action, members in calls]
+    tables[1].fill({"p": n, "is_newer": True} for n in range(24))
+    tables[0]("DeleteTable")
+    successor = dynamo.create("one", "q:N", by_v=("v:N",))
+    same([dynamo(action, **members) for action, members in calls], answers)
+    same(([one.get("is_newer") for one in tables[1].scan()], successor.scan()), ([True] * 24, []))
+
+
 def test_a_retry_gets_an_answer_of_megabytes(dynamo):
     table = dynamo.create("one", "p:N")
     table.put(p=1, escaped="\1" * 400000)

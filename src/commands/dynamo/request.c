@@ -39,7 +39,8 @@ bool request_fail_damaged(struct dynamo_request *r, const char *what)
 bool request_check_route(struct dynamo_request *r, struct bytes key)
 {
     ASSERT(!r->has_read_items);
-    return r->route.size == 0 || table_slot_of_key(r->route) == table_slot_of_key(key) ||
+    return r->route.size == 0 || table_key_is_note(r->route, NOTE_TOKEN) ||
+           table_slot_of_key(r->route) == table_slot_of_key(key) ||
            dynamo_fail(&r->failure, DYNAMO_WRONG_ROUTE, "%u", table_slot_of_key(key));
 }
 

@@ -48,8 +48,9 @@ MUST_USE bool request_expect_item(struct call *c, size_t size);
 bool request_fail_damaged(struct dynamo_request *r, const char *what);
 
 /* A request with a token must run in the same shard as its retries, because the token is stored
- * there. So this fails, and names the slot of `key`, if the route has another slot and is not
- * empty. REQUIRES: no item was read, or ONCE would store the failure. */
+ * there. So this fails, and names the slot of `key`, if the route has another slot, and is
+ * neither empty nor that of a token. REQUIRES: no item was read, or ONCE would store the failure.
+ */
 MUST_USE bool request_check_route(struct dynamo_request *r, struct bytes key);
 
 /* For a write that has failed with may_have_lost_table. It may be the retry of a write on a table

@@ -11,6 +11,7 @@ struct router {
     struct dynamo_request r; /* only its document and its failure */
     const struct definitions *definitions;
     struct dynamo_table table;
+    struct bytes invocation; /* empty: the request has none, or only reads */
     struct buf *out;
 };
 
@@ -80,11 +81,21 @@ static bool route_members(struct router *router, const struct json_value *member
                       find_item(&router->r, members));
 }
 
+/* No ClientRequestToken has this key, whose name is empty. */
+static bool route_invocation(struct router *router)
+{
+    if (router->invocation.size > 0)
+        table_append_note(router->out, NOTE_TOKEN, crc16(router->invocation), (struct bytes){0});
+    return router->invocation.size > 0;
+}
+
 static bool route_batch(struct router *router)
 {
     const struct dynamo_request *r = &router->r;
     const struct json_value *table = first_element(r, member(r, r->root, "RequestItems")),
                             *keys = member(r, table, "Keys");
+    if (count_elements(r, member(r, r->root, "RequestItems")) > 1 && route_invocation(router))
+        return true;
     return table != NULL &&
            route_item(router, table->name,
                       keys != NULL ? first_element(r, keys)
@@ -97,8 +108,9 @@ static bool route_transaction(struct router *router, bool writes)
     const struct dynamo_request *r = &router->r;
     struct bytes token = member_text(r, r->root, "ClientRequestToken");
     if (!writes || token.size == 0 || token.size > TOKEN_SIZE_MAX)
-        return route_members(
-            router, first_element(r, first_element(r, member(r, r->root, "TransactItems"))));
+        return route_invocation(router) ||
+               route_members(
+                   router, first_element(r, first_element(r, member(r, r->root, "TransactItems"))));
     route_append_token(router->out, token);
     return true;
 }
@@ -157,7 +169,8 @@ static bool find_route(struct router *router, const struct dynamo_action *action
 }
 
 void route_append(struct buf *out, const struct dynamo_action *action,
-                  const struct json_document *document, const struct definitions *definitions)
+                  const struct json_document *document, const struct definitions *definitions,
+                  struct bytes invocation)
 {
     struct router router;
     size_t begin = out->size;
@@ -165,6 +178,7 @@ void route_append(struct buf *out, const struct dynamo_action *action,
     router.r.document = document;
     router.r.root = &document->values[0];
     router.definitions = definitions;
+    router.invocation = action->writes ? invocation : (struct bytes){0};
     router.out = out;
     if (find_route(&router, action))
         return;

@@ -269,11 +269,12 @@ static bool evaluate(struct dynamo_request *r, struct transaction *transaction)
     return end_reasons(r, &reasons);
 }
 
-/* The retry of a transaction succeeds also if one of its tables was deleted since. */
-static bool is_repeat_without_table(struct dynamo_request *r, struct transaction *transaction)
+/* The retry of a transaction succeeds also if it no longer fits its tables or their indexes. */
+static bool is_outdated_repeat(struct dynamo_request *r, struct transaction *transaction)
 {
     bool is_repeat = false;
-    if (!r->may_have_lost_table || member_text(r, r->root, "ClientRequestToken").size == 0)
+    if (r->failure.code == NULL || strcmp(r->failure.code, "AccessDenied") == 0 ||
+        member_text(r, r->root, "ClientRequestToken").size == 0)
         return false;
     const struct dynamo_failure failure = r->failure;
     if (!check_token(r, transaction, &is_repeat) || !is_repeat) {
@@ -288,7 +289,7 @@ static bool write_items(struct dynamo_request *r, struct transaction *transactio
 {
     bool is_repeat = false;
     if (!list_writes(r, transaction->accesses) || !prepare(r, transaction))
-        return is_repeat_without_table(r, transaction);
+        return is_outdated_repeat(r, transaction);
     if (!check_size(r, transaction))
         return false;
     /* The token and the items are queried in the same round. */

@@ -160,6 +160,7 @@ static bool decode_request(struct aws_client *client)
         .once = aws->once_name,
         .command = opened_of(client)->command,
         .sender = sender_of(client->signature.key_id),
+        .invocation = invocation,
         .trace_header = http_request_header(request, "x-amzn-trace-id"),
         .exec = server_sessions(aws->server)->exec,
         .correction = buf_bytes(&client->correction),

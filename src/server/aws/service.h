@@ -17,6 +17,7 @@ struct exec;
 struct aws_additions {
     struct bytes once, command; /* the present names of ONCE and of the command of the service */
     struct bytes sender;        /* the id of the access key; may be empty */
+    struct bytes invocation;    /* the same in each retry of a call of an SDK; may be empty */
     /* Empty if the request has no invocation id. The bytes are filled in after the decoder. */
     struct bytes token;
     struct bytes trace_header; /* X-Amzn-Trace-Id; empty: none */

@@ -61,24 +61,19 @@ static void append_route(struct aws_call *call, const struct aws_additions *addi
     }
     const struct definitions definitions =
         service_applied_definitions(additions->exec, &dynamo_service);
-    route_append(&call->text, call->action, document, &definitions);
+    route_append(&call->text, call->action, document, &definitions, additions->invocation);
 }
 
-/* Leaves the route in call->text. A transaction with a ClientRequestToken needs no other token. */
+/* Leaves the route in call->text. */
 static bool find_route(struct aws_call *call, struct bytes body,
                        const struct aws_additions *additions, struct json_document *document,
                        struct buf *error)
 {
-    const struct dynamo_action *action = call->action;
     struct dynamo_failure failure;
     struct buf unescaped = {0};
     bool is_valid = dynamo_read_body(document, body, &unescaped, &failure);
-    if (is_valid) {
+    if (is_valid)
         append_route(call, additions, document);
-        if (action->route == ROUTE_OF_TRANSACTION &&
-            json_find_child(document, &document->values[0], "ClientRequestToken") != NULL)
-            call->takes_token = false;
-    }
     buf_free(&unescaped);
     return is_valid || aws_refuse(error, failure.code, "%s", failure.message);
 }

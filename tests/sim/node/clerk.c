@@ -90,7 +90,8 @@ static void append_route(const struct draft *draft, const char *action, struct b
     struct dynamo_failure failure;
     bool is_valid = dynamo_read_body(&document, buf_bytes(&draft->json), &unescaped, &failure);
     ASSERT(is_valid);
-    route_append(route, dynamo_find_action(bytes_of_string(action)), &document, &definitions);
+    route_append(route, dynamo_find_action(bytes_of_string(action)), &document, &definitions,
+                 (struct bytes){0});
     json_document_free(&document);
     buf_free(&unescaped);
 }
