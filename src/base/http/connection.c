@@ -134,7 +134,7 @@ bool http_reserve(struct http_connection *connection, size_t size, void (*notify
 static bool has_memory_for(const struct http_connection *connection, const struct buf *body)
 {
     const struct http_reservations *all = &connection->connections->reservations;
-    return body->size <= HTTP_SMALL_RESPONSE_MAX || connection->reservation.size > 0 ||
+    return body->size <= HTTP_SMALL_RESPONSE_MAX || body->size <= connection->reservation.size ||
            all->size_max == 0 || all->size < all->size_max;
 }
 

@@ -105,7 +105,7 @@ void http_evict(struct http_connection *connection);
  *
  * A handler reserves memory before it makes such a response (base/http/reservation.h). While memory
  * is short, a connection is closed if its response has made no progress for two seconds, or is
- * older than write_us. At memory_max, status 503 replaces a large response without a reservation.
+ * older than write_us. At memory_max, status 503 replaces a large response beyond its reservation.
  */
 
 enum { HTTP_SMALL_RESPONSE_MAX = 128 * 1024 }; /* bytes of a body that needs no reservation */

@@ -759,11 +759,16 @@ static void the_oldest_and_the_newest_waiting_reservation_alternate(void **state
     }
 }
 
-static void at_the_limit_only_a_large_response_without_a_reservation_is_refused(void **state)
+static void at_the_limit_only_a_large_response_beyond_its_reservation_is_refused(void **state)
 {
     struct bench *bench = *state;
+    int modest = connect_with_reservation(bench, 1, true);
     int first = connect_with_reservation(bench, RESPONSES_MAX, true);
     expect(bench, GET("/big"), 503, "may have taken effect");
+    send_big(bench, bench->held[0], NULL);
+    bench->held[0] = bench->held[--bench->held_count];
+    expect_text(receive(bench, modest, "may have taken effect.\n"), "HTTP/1.1 503 ");
+    (void)close(modest);
     expect(bench, POST "Content-Length: 2\r\n\r\nab", 200, "[h||ab]");
     int upload = begin_large_request(bench, MEMORY_MAX / 2);
     send_text(upload, "x");
@@ -974,7 +979,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(reservations_wait_unless_they_are_small,
                                         open_bench_for_responses, close_bench),
         cmocka_unit_test_setup_teardown(
-            at_the_limit_only_a_large_response_without_a_reservation_is_refused,
+            at_the_limit_only_a_large_response_beyond_its_reservation_is_refused,
             open_bench_for_responses, close_bench),
         TEST(the_oldest_and_the_newest_waiting_reservation_alternate),
         TEST(a_streamed_body_has_no_limit_and_leaves_its_connection_usable),
