@@ -438,6 +438,7 @@ static enum disk_err sim_read(struct disk_file *disk_file, uint64_t offset, void
     *got = 0;
     if (is_dead(file) || strikes(file->disk, SIM_FAULT_READ_IO))
         return fail(DISK_IO);
+    file->disk->counts.reads++;
     const struct buf *data = &file->inode->data;
     if (offset >= data->size)
         return DISK_OK;

@@ -86,6 +86,7 @@ bool sim_disk_flip_bits(struct disk *disk, const char *path, uint64_t offset, ui
 /* ---- looking ---- */
 
 struct sim_disk_counts {
+    uint64_t reads;
     uint64_t writes;
     uint64_t write_backs;
     uint64_t syncs;

@@ -242,6 +242,57 @@ enum kv_err blob_files_read(struct blob_files *files, const struct value_place *
     return KV_DAMAGED;
 }
 
+static bool is_read_ahead(const struct read_ahead *ahead, const struct value_place *place)
+{
+    return place->offset >= ahead->offset &&
+           place->offset - ahead->offset + place->size <= ahead->bytes.size;
+}
+
+/* Leaves fewer bytes, or none, after an error. */
+static void read_ahead(struct blob_files *files, const struct value_place *place,
+                       struct read_ahead *ahead, uint64_t size)
+{
+    pthread_mutex_lock(&files->lock);
+    const struct blob_file *file = find_file_of(files, place);
+    struct disk_file *handle = file == NULL ? NULL : file->handle;
+    if (file != NULL && size > file->size - place->offset)
+        size = file->size - place->offset;
+    pthread_mutex_unlock(&files->lock);
+    size_t got = 0;
+    buf_clear(&ahead->bytes);
+    ahead->offset = place->offset;
+    if (handle != NULL &&
+        handle->ops->read(handle, place->offset, buf_reserve(&ahead->bytes, (size_t)size),
+                          (size_t)size, &got) == DISK_OK)
+        ahead->bytes.size = got;
+}
+
+/* A value that is not found intact is read alone, so that an error is its own. */
+enum kv_err blob_files_read_next(struct blob_files *files, const struct value_place *place,
+                                 struct read_ahead *ahead, struct buf *out, struct buf *error)
+{
+    enum { GAP_MAX = 256, READ_AHEAD_MAX = 64 << 10 };
+    if (place->file != ahead->file || place->offset - ahead->run_end > GAP_MAX) {
+        buf_clear(&ahead->bytes);
+        ahead->file = place->file;
+        ahead->run_begin = place->offset;
+    }
+    ahead->run_end = place->offset + place->size;
+    uint64_t run_size = ahead->run_end - ahead->run_begin;
+    uint64_t size = run_size < READ_AHEAD_MAX ? run_size : READ_AHEAD_MAX;
+    if (!is_read_ahead(ahead, place) && size / 2 >= place->size)
+        read_ahead(files, place, ahead, size);
+    if (place->size > 0 && is_read_ahead(ahead, place)) {
+        const struct bytes value =
+            bytes_of(ahead->bytes.data + (place->offset - ahead->offset), place->size);
+        if (value_checksum(value) == place->checksum) {
+            buf_append(out, value);
+            return KV_OK;
+        }
+    }
+    return blob_files_read(files, place, out, error);
+}
+
 /* REQUIRES: the caller holds the lock. */
 static void add_pin(struct blob_files *files, struct value_pin *pin)
 {

@@ -77,6 +77,19 @@ void blob_files_set_size(struct blob_files *files, struct blob_file *file, uint6
 enum kv_err blob_files_read(struct blob_files *files, const struct value_place *place,
                             struct buf *out, struct buf *error);
 
+/* The bytes after the last value of a reader. All zero is valid; the owner frees `bytes`. */
+struct read_ahead {
+    uint32_t file;
+    uint64_t run_begin, run_end; /* offsets of the values that were read one after the other */
+    uint64_t offset;             /* of `bytes` */
+    struct buf bytes;
+};
+
+/* Like blob_files_read, but values that follow each other in their file, such as the chunks of a
+ * long string, share their reads. At most as many bytes are read in vain as were used. */
+enum kv_err blob_files_read_next(struct blob_files *files, const struct value_place *place,
+                                 struct read_ahead *ahead, struct buf *out, struct buf *error);
+
 /* Reads a value from the page cache, like kv_ops.get_now. The caller needs no pin: if the file is
  * retired, the result is KV_NOW_UNKNOWN. */
 MUST_USE enum kv_now blob_files_read_now(struct blob_files *files, const struct value_place *place,

@@ -69,6 +69,7 @@ struct values_iterator {
     uint64_t version;     /* of the snapshot; see struct values_kv */
     struct buf positions; /* found positions that are not in the cache yet */
     struct buf value;     /* the current value, if it comes from a blob file */
+    struct read_ahead ahead;
     bool has_value;
     enum kv_err err;
     struct buf error;
@@ -523,6 +524,7 @@ static void op_iterator_free(struct kv_iterator *base)
     iterator->owner->inner->ops->iterator_free(iterator->inner);
     blob_files_unpin(&iterator->owner->files, &iterator->pin);
     buf_free(&iterator->value);
+    buf_free(&iterator->ahead.bytes);
     buf_free(&iterator->error);
     mem_free(iterator);
 }
@@ -585,8 +587,8 @@ static bool load_value(struct values_iterator *iterator, struct bytes stored)
     if (iterator->has_value)
         return true;
     buf_clear(&iterator->value);
-    iterator->err =
-        blob_files_read(&iterator->owner->files, &place, &iterator->value, &iterator->error);
+    iterator->err = blob_files_read_next(&iterator->owner->files, &place, &iterator->ahead,
+                                         &iterator->value, &iterator->error);
     iterator->has_value = iterator->err == KV_OK;
     return iterator->has_value;
 }

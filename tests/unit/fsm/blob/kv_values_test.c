@@ -485,6 +485,32 @@ static void a_damaged_value_is_an_error_of_its_own_key_only(void **state)
     kv->ops->iterator_free(iterator);
 }
 
+static void neighbouring_values_share_their_reads_but_not_their_damage(void **state)
+{
+    enum { COUNT = 30, DAMAGED_AT = 2550 };
+    struct fixture *fixture = *state;
+    struct kv *kv = fixture->kv;
+    write_both(fixture, 0, COUNT, 'a', LARGE);
+    assert_true(sim_disk_flip_bits(fixture->disk, FIRST_FILE, DAMAGED_AT, 1));
+    uint64_t reads_before = sim_disk_counts(fixture->disk).reads;
+    struct kv_iterator *iterator = kv->ops->iterator_new(kv, NULL);
+    struct bytes key, value;
+    size_t count = 0;
+    for (kv->ops->seek(iterator, (struct bytes){0}); kv->ops->row(iterator, &key, &value); count++)
+        kv->ops->next(iterator);
+    assert_in_range(count, COUNT / 2, DAMAGED_AT / LARGE);
+    assert_int_equal(kv->ops->iterator_err(iterator, &fixture->error), KV_DAMAGED);
+    assert_in_range(sim_disk_counts(fixture->disk).reads - reads_before, 1, COUNT / 4);
+    kv->ops->iterator_free(iterator);
+    char name[16];
+    struct buf alone = {0};
+    bool found;
+    (void)snprintf(name, sizeof(name), "E%04zu", count);
+    assert_int_equal(kv->ops->get(kv, NULL, bytes_of_string(name), &alone, &found, &alone),
+                     KV_DAMAGED);
+    buf_free(&alone);
+}
+
 static void a_missing_or_short_file_is_damage(void **state)
 {
     struct fixture *fixture = *state;
@@ -653,6 +679,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_snapshot_keeps_the_files_that_it_needs, setup, teardown),
         cmocka_unit_test_setup_teardown(a_damaged_value_is_an_error_of_its_own_key_only, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(neighbouring_values_share_their_reads_but_not_their_damage,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(a_missing_or_short_file_is_damage, setup, teardown),
         cmocka_unit_test_setup_teardown(a_malformed_row_of_a_file_is_damage, setup, teardown),
         cmocka_unit_test_setup_teardown(a_failed_batch_leaves_no_values_and_ends_all_writes, setup,
