@@ -11,6 +11,7 @@ enum {
     WRITE_MAX = 1024 * 1024,  /* bytes that are written for one event */
     JOINED_MAX = 16 * 1024,   /* A body up to this size is written together with its head. */
     RECEIVE_MAX = 256 * 1024, /* bytes of a streamed body that are read for one event */
+    SEND_MAX = 256 * 1024,    /* and that are written in one call */
     TEXT_MAX = 1024,
     UNSCREENED_MAX = 4096, /* bytes of an incomplete body; see http_screen_fn */
     SLOW_BODY_US = 1000 * 1000,
@@ -707,10 +708,13 @@ enum http_flow http_send(struct http_connection *connection, struct bytes data, 
         err = conn_write(&connection->conn, rest.data, rest.size, &put);
         connection->written += put;
     }
-    for (size_t put = 0; err == CONN_OK && *sent < data.size; put = 0) {
-        err = conn_write(&connection->conn, data.data + *sent, data.size - *sent, &put);
+    size_t size = data.size < SEND_MAX ? data.size : SEND_MAX;
+    for (size_t put = 0; err == CONN_OK && *sent < size; put = 0) {
+        err = conn_write(&connection->conn, data.data + *sent, size - *sent, &put);
         *sent += put;
     }
+    if (err == CONN_OK && *sent < data.size)
+        err = CONN_AGAIN;
     connection->stream.unsent -= *sent;
     if (err == CONN_BROKEN)
         return fail_stream(connection);

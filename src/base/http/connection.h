@@ -140,9 +140,9 @@ void http_watch_flow(struct http_connection *connection, void (*notify)(void *st
 MUST_USE enum http_flow http_receive(struct http_connection *connection, struct bytes *part);
 
 /* These functions replace http_respond. http_send writes the head, and as much of `data` as the
- * socket takes, and sets *sent. It returns HTTP_FLOW_OK if that was all. The next call must begin
- * with the bytes that were left. Unless the whole head and `size` bytes were sent, or none for
- * HEAD, http_end_stream closes the connection, so that the client notices it. */
+ * socket takes, at most 256 KiB, and sets *sent. It returns HTTP_FLOW_OK if that was all. The next
+ * call must begin with the bytes that were left. Unless the whole head and `size` bytes were sent,
+ * or none for HEAD, http_end_stream closes the connection, so that the client notices it. */
 void http_begin_stream(struct http_connection *connection, struct http_response response,
                        uint64_t size);
 MUST_USE enum http_flow http_send(struct http_connection *connection, struct bytes data,
