@@ -26,7 +26,8 @@ static struct checksum compute_by_bits(const struct crc *crc, struct bytes bytes
     struct checksum result = {.algorithm = crc->algorithm};
     uint64_t remainder = UINT64_MAX;
     for (size_t i = 0; i < 8 * bytes.size; i++) {
-        bool divides = ((remainder >> (crc->width - 1) ^ bytes.data[i / 8] >> i % 8) & 1) != 0;
+        uint64_t byte = bytes.data[i / 8];
+        bool divides = ((remainder >> (crc->width - 1) ^ byte >> i % 8) & 1) != 0;
         remainder = remainder << 1 ^ (divides ? crc->polynomial : 0);
     }
     for (int bit = 0; bit < crc->width; bit++)
