@@ -95,14 +95,14 @@ static void estimate_response(struct aws_call *call, const struct json_document 
 {
     enum {
         ITEM_SIZE = 400 << 10,
-        PAGE_SIZE = 4 << 20,
+        ITEMS_PAGE_SIZE = 4 << 20,
         REASONS_SIZE = 8 << 20,
         BATCH_SIZE = 24 << 20
     };
     const struct dynamo_action *action = call->action;
     if (!action->writes) {
         bool is_batch = action->route == ROUTE_OF_BATCH || action->route == ROUTE_OF_TRANSACTION;
-        call->response_size = is_batch ? BATCH_SIZE : PAGE_SIZE;
+        call->response_size = is_batch ? BATCH_SIZE : ITEMS_PAGE_SIZE;
         call->read_growth = 1;
     } else if (action->route > ROUTE_EMPTY) {
         size_t size = count_returned_items(document) * ITEM_SIZE;
