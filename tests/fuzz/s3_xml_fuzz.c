@@ -20,12 +20,12 @@ static const struct kind {
     const char *sample;
 } KINDS[] = {
     {"Tagging", read_tags, attributes_put_tags,
-     "<?xml version='1.0'?><s:Tagging xmlns:s='u'><TagSet> <Tag><Key>b &amp; \xc3\xa4 and "
+     "<?xml version='1.0'?><s:Tagging xmlns:s='u'><TagSet> <Tag><Key>b &#43; \xc3\xa4 and "
      "more</Key>"
-     "<Value><![CDATA[<some text>]]>&#x20ac;</Value></Tag><!-- c --><Tag><Value/><Key>a</Key></Tag>"
+     "<Value><![CDATA[=some text=]]>&#x20ac;</Value></Tag><!-- c --><Tag><Value/><Key>a</Key></Tag>"
      "</TagSet><a><b><c><d><e><f><g/></f></e></d></c></b></a></s:Tagging>"},
     {"CORSConfiguration", cors_read_rules, cors_put_rules,
-     "<CORSConfiguration><CORSRule><ID>any&#13;\ntext *</ID><AllowedMethod>PUT</AllowedMethod>"
+     "<CORSConfiguration><CORSRule><ID>&lt;any&#13;\n&amp; *</ID><AllowedMethod>PUT</AllowedMethod>"
      "<AllowedOrigin>http://*.example.org</AllowedOrigin><AllowedHeader>x-amz-*</AllowedHeader>"
      "<ExposeHeader>ETag&#10;</ExposeHeader><MaxAgeSeconds>3000</MaxAgeSeconds></CORSRule>"
      "<CORSRule><AllowedMethod>GET</AllowedMethod><AllowedOrigin>*</AllowedOrigin></CORSRule>"
