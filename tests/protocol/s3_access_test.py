@@ -405,6 +405,9 @@ def test_a_retry_gets_the_first_answer_and_changes_nothing(server, s3, size):
     bucket("DELETE", "lock", invocation=f"delete{size}")
     same((bucket.keys(), server.total("s3_objects_written") - written), (["lock"], 2))
     check_requests(bucket, [(("PUT x", new), 200), (("PUT x", new), FAILED)])
+    for path in "lock", "x", "":
+        bucket("DELETE", path)
+    check(lock, [("winner", 200 if size == 1 else NO_BUCKET), ("new", NO_BUCKET)])
 
 
 @pytest.mark.parametrize("kind", ["object", "lock", "pinned", "part"])
