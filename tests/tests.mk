@@ -70,7 +70,8 @@ FUZZ_LIBS := -u __wrap_luaS_newlstr -u __wrap_luaH_set $(TEST_LIBS)
 
 UNIT    := $(call programs,unit,$(filter tests/unit/%_test.c,$(C_FILES)),unit,$(TESTLIB),$(TEST_LIBS))
 FUZZ    := $(call programs,fuzz,$(FUZZ_SRC),,$(call objects,tests/fuzz/driver.c) $(TESTLIB),$(FUZZ_LIBS))
-FUZZED  := $(call programs,fuzzed,$(FUZZ_SRC),,$(TESTLIB),-fsanitize=fuzzer $(FUZZ_LIBS))
+# The sanitizers of the file in C++ need a runtime that clang does not link to a program in C.
+FUZZED  := $(call programs,fuzzed,$(FUZZ_SRC),,$(TESTLIB),-fsanitize=fuzzer -fsanitize-link-c++-runtime $(FUZZ_LIBS))
 TOOLS   := $(call programs,tools,$(wildcard tests/tools/*.c),,$(LIB),$(HIREDIS) $(LIBS))
 # Libraries that tests put in front of the C library of a server.
 PRELOAD := $(foreach source,$(wildcard tests/preload/*.c),\

@@ -79,6 +79,15 @@ def test_with_link_time_optimisation_a_load_of_a_long_string_needs_no_fresh_page
     assert run(tmp_path / "loads").returncode == 0
 
 
+@pytest.mark.soak
+def test_make_fuzz_runs_each_target_under_libfuzzer():
+    if (check := run("deps/install", "--dry-run", "full")).returncode != 0:
+        pytest.skip(check.stderr)
+    lines = make("fuzz", "FUZZ_SECONDS=1")
+    targets = glob.glob("tests/fuzz/*_fuzz.c", root_dir=ROOT)
+    assert sum(line.startswith("Done ") for line in lines) == len(targets) > 0
+
+
 @pytest.fixture(params=[pytest.param("clang --target=aarch64-linux-gnu", id="clang"),
                         pytest.param("aarch64-linux-gnu-gcc", id="gcc", marks=pytest.mark.soak)])
 def arm_build(request, tmp_path_factory):
