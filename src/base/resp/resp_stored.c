@@ -77,12 +77,22 @@ static bool convert_next_item(struct reply *out, struct bytes *rest)
            convert_item(out, &item, bytes_of(before.data, before.size - rest->size));
 }
 
-/* Converts the one of the next two replies that is meant for the protocol. */
+static bool is_valid_form(struct bytes form)
+{
+    struct resp_item item;
+    do {
+        if (!resp_read(&form, &item) || item.type == RESP_ATTRIBUTES || item.type == RESP_FORMS)
+            return false;
+    } while (form.size > 0);
+    return true;
+}
+
+/* Converts the one of the next two replies that is meant for the protocol, and checks the other. */
 static bool convert_form(struct reply *out, struct bytes *rest)
 {
     struct bytes first = resp_read_reply(rest), second = resp_read_reply(rest);
     struct bytes form = out->protocol == 2 ? first : second;
-    bool is_valid = second.size > 0;
+    bool is_valid = is_valid_form(first) && is_valid_form(second);
     while (is_valid && form.size > 0)
         is_valid = convert_next_item(out, &form);
     return is_valid;

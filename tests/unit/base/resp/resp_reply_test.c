@@ -155,6 +155,9 @@ static void bytes_that_are_no_stored_reply_are_refused(void **state)
         "=3\r\nabc\r\n",
         "+OK\r\n$1\r\n",
         "$99999999999999999999\r\n",
+        "F2\r\n:1\r\n",
+        "F2\r\n:1\r\nF2\r\n:2\r\n:3\r\n",
+        "F2\r\n|0\r\n:1\r\n:2\r\n",
     };
     struct output *outputs = *state;
     for (size_t i = 0; i < COUNT_OF(INVALID); i++) {
