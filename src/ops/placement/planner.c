@@ -95,15 +95,16 @@ bool planner_keeps_for_zone(const struct planner_view *view, uint32_t position)
 
 /* ---- loads ---- */
 
-/* By the largest disk, because the size of a silent node may be unknown. */
-static uint64_t find_base_weight(const struct planner_view *view)
+/* By the smallest disk, on which the number of replicas must not outweigh their data. The size of a
+ * silent node may be unknown, and a leaving one gets no replicas. */
+static uint64_t find_base_weight(const struct planner *planner)
 {
-    uint64_t weight = BASE_WEIGHT_MIN;
-    for (uint32_t at = 0; at < view->node_count; at++) {
-        if (view->nodes[at].capacity / BASE_WEIGHT_SHARE > weight)
-            weight = view->nodes[at].capacity / BASE_WEIGHT_SHARE;
+    uint64_t weight = BASE_WEIGHT_MAX;
+    FOR_EACH_NODE(planner->up & ~planner->leaving, at) {
+        if (planner->view->nodes[at].capacity / BASE_WEIGHT_SHARE < weight)
+            weight = planner->view->nodes[at].capacity / BASE_WEIGHT_SHARE;
     }
-    return weight < BASE_WEIGHT_MAX ? weight : BASE_WEIGHT_MAX;
+    return weight > BASE_WEIGHT_MIN ? weight : BASE_WEIGHT_MIN;
 }
 
 static uint64_t weight_of(const struct planner *planner, const struct planner_shard *shard)
@@ -140,7 +141,7 @@ static void begin(struct planner *planner)
         planner->room[at] = node->room;
     }
     planner->leaving = find_leaving_nodes(view);
-    planner->base_weight = find_base_weight(view);
+    planner->base_weight = find_base_weight(planner);
     /* So many silent nodes are more likely cut off than dead, and their data may fit nowhere. */
     planner->replaces_dead = 4 * count_of(planner->all & ~planner->up) <= view->node_count;
     for (uint32_t id = 1; id < view->shard_count; id++) {

@@ -150,6 +150,21 @@ static void sizes_move_replicas_only_if_they_matter_to_the_disks(void **state)
     assert_true(addition_count > 0);
 }
 
+static void small_disks_beside_a_large_one_share_their_data(void **state)
+{
+    (void)state;
+    enum { MIB = 1 << 20, SMALL = 300 * MIB };
+    make_cluster(5, 5, 0);
+    for (uint32_t at = 1; at < view.node_count; at++)
+        view.nodes[at].capacity = SMALL;
+    settle();
+    for (uint32_t id = 1; id < view.shard_count; id++)
+        view.shards[id].size = (view.shards[id].members & bit(1)) != 0 ? 20 * MIB : 0;
+    settle();
+    for (uint32_t at = 1; at < view.node_count; at++)
+        assert_in_range(used_by(at), SMALL / 5, SMALL / 2);
+}
+
 static void dead_nodes_are_replaced_unless_many_are_silent(void **state)
 {
     (void)state;
@@ -240,6 +255,7 @@ int main(void)
         cmocka_unit_test(drawn_clusters_settle_with_their_replicas_in_different_zones),
         cmocka_unit_test(a_new_node_receives_only_its_share_in_proportion_to_its_disk),
         cmocka_unit_test(sizes_move_replicas_only_if_they_matter_to_the_disks),
+        cmocka_unit_test(small_disks_beside_a_large_one_share_their_data),
         cmocka_unit_test(dead_nodes_are_replaced_unless_many_are_silent),
         cmocka_unit_test(only_missing_replicas_arrive_together),
         cmocka_unit_test(the_last_node_of_a_zone_stays_above_node_max_while_it_is_up),
