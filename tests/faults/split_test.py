@@ -91,6 +91,19 @@ def test_a_recovery_clones_the_rows_for_a_child_that_has_none_even_if_it_is_kill
         same(shard_count(client), 2)
 
 
+def test_inspect_notices_the_lost_rows_of_a_child_before_its_parent_has_flushed_again():
+    with Cluster(3, flush_age_ms=3_600_000) as cluster:
+        client = cluster.client(1)
+        fill(client)
+        split(client, 0)
+        wait_for(lambda: cluster.shard(1, 1)["rows"] == "whole")
+        fill(client)
+        cluster.kill(1)
+        admin("inspect", cluster[1].data, code=0)
+        shutil.rmtree(pathlib.Path(cluster[1].data, "shard-0001"))
+        admin("inspect", cluster[1].data, code=1)
+
+
 def test_all_nodes_have_the_same_changes_across_splits_also_after_a_crash():
     with Cluster(3) as cluster, concurrent.futures.ThreadPoolExecutor(1) as pool:
         client = cluster.client(1)

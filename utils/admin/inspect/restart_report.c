@@ -41,6 +41,13 @@ static bool is_on_other_nodes(const struct node *node, uint32_t id)
            (shard_last_index(shard) == 0 || !shard_misses_own_rows(shard));
 }
 
+/* A child with a log has had rows, and gets no second clone. */
+static bool is_split_again(const struct node *node, uint32_t id)
+{
+    return replicas_find(&node->replicas, id) == NULL ||
+           (shard_awaits_clone(&node->replicas, id) && shard_last_index(node_shard(node, id)) == 0);
+}
+
 static void copy_shard_states(struct report *report, const struct node *node)
 {
     struct restart_report *restart = &report->restart;
@@ -48,9 +55,7 @@ static void copy_shard_states(struct report *report, const struct node *node)
     restart->shards = mem_zero((size_t)restart->shard_count * sizeof(*restart->shards));
     restart->reasons = mem_zero((size_t)restart->shard_count * sizeof(*restart->reasons));
     for (uint32_t id = 0; id < restart->shard_count; id++) {
-        if (replicas_find(&node->replicas, id) == NULL || shard_awaits_clone(&node->replicas, id))
-            continue; /* The start repeats the split. */
-        if (is_on_other_nodes(node, id))
+        if (is_split_again(node, id) || is_on_other_nodes(node, id))
             continue;
         restart->shards[id] = shard_status(node_shard(node, id));
         buf_append_string(&restart->reasons[id], restart->shards[id].start_reason);
