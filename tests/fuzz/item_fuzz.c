@@ -12,6 +12,15 @@ static const char SAMPLE[] =
     "'n':{'NS':['-1.5e10','0','99e124']},'s':{'SS':['b','a']},'t':{'S':'\\u00e9'},'b':{'B':'AP8A'}"
     "}";
 
+/* commands/expression/update.c relies on this bound. */
+static void check_sizes(struct bytes item)
+{
+    struct bytes name;
+    struct attribute attribute;
+    for (size_t before = item.size; item_next(&item, &name, &attribute); before = item.size)
+        ASSERT(before - item.size - name.size - 1 < 4 * (name.size + attribute_size(attribute)));
+}
+
 static void check_stored(struct bytes item)
 {
     if (!item_is_valid(item))
@@ -24,7 +33,8 @@ static void check_stored(struct bytes item)
     const struct json_limits limits = {.values_max = UINT32_MAX - 1, .depth_max = JSON_DEPTH_MAX};
     ASSERT(json_read(&box.document, buf_bytes(&box.text), limits, &box.unescaped, &end) == JSON_OK);
     ASSERT(item_from_json(&box.document, box.document.values, &again, &failure));
-    ASSERT(bytes_equal(item, buf_bytes(&again)) && item.size <= 4 * item_size(item));
+    ASSERT(bytes_equal(item, buf_bytes(&again)));
+    check_sizes(item);
     json_box_free(&box);
     buf_free(&again);
 }
