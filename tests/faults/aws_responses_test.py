@@ -150,6 +150,7 @@ def test_the_memory_does_not_depend_on_the_number_of_clients_that_read(service, 
 
         def ask_once(_):
             with service.client_of(server) as one:
+                one.connection.timeout = None  # The last answer waits for all the others.
                 return outline(one.exchange(request))
 
         before = [node.rss_bytes("RssAnon") for node in (server, leader)]

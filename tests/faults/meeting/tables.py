@@ -24,11 +24,12 @@ EXCLUDED_COMMANDS = {
 
 # Regular expressions for the names of directives.
 EXCLUDED_DIRECTIVES = {
-    "bind|port|unixsocket.*|node|cluster|cluster-(port|secret|announce-.*)|dir|aclfile":
+    "bind|port|unixsocket.*|node|join|cluster|cluster-(port|secret|announce-.*)|dir|aclfile":
         "stage.py decides where the nodes are",
     "(http|sentinel|aws)-port": "a drawn port may belong to another program",
     "replicaof": "replaces all data by those of a drawn address",
     "encryption-.*": "settings.py draws a valid key",
+    "audit-log": "a drawn text may be no valid name of a file",
     "tls-.*|.*-tls": "needs certificates",
     "daemonize|pidfile|logfile|syslog-.*|supervised": "the test needs the process and its log",
     "enable-debug-command|databases": "the checks use DEBUG, and a database of their own",
