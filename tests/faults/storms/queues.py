@@ -56,12 +56,19 @@ class History:
         same(by_body.keys() - self.sent.keys(), set())
         for body, (queue, _, sent_id) in self.sent.items():
             deliveries = by_body[body]
-            assert deliveries and deliveries[-1].delete, f"{body} is lost: {deliveries}"
+            assert deliveries and self.is_deleted(deliveries), f"{body} is lost: {deliveries}"
             assert {one.id for one in deliveries} == {sent_id}, f"{body} is doubled: {deliveries}"
             self.check_queues(queue, deliveries)
             for first, second in itertools.combinations(deliveries, 2):
                 self.check_repetition(first, second)
         self.check_groups(by_body)
+
+    @staticmethod
+    def is_deleted(deliveries):
+        """In a standard queue, a slow delete with an earlier handle may follow the last receive."""
+        last = deliveries[-1]
+        return last.delete or any(one.delete and one.queue == last.queue != FIFO and
+                                  last.asked <= one.delete[1] for one in deliveries)
 
     @staticmethod
     def check_queues(queue, deliveries):
