@@ -9,7 +9,7 @@ import pytest
 
 from admin import admin, admin_json, covered_until_us, url
 from dynamo import DynamoCluster, DynamoServer, Table
-from growth import grow, holders
+from growth import grow, holders, node_without_largest_shard
 from quoin import same, wait_for
 from stored_tables import Orders
 
@@ -118,9 +118,10 @@ def test_shards_that_a_recovery_leaves_empty_get_the_definitions():
     with DynamoCluster(4) as nodes:
         grow(nodes)
         orders = Orders(nodes.dynamo(1)).create().fill(200)
+        survivor = node_without_largest_shard(nodes)  # Many shards have no item.
         nodes.wait_until_stored()
         nodes.stop()
-        with recover_alone(nodes[4], "--accept-missing") as alone, alone.start().dynamo() as dynamo:
+        with recover_alone(survivor, "--accept-missing") as alone, alone.start().dynamo() as dynamo:
             orders.table = orders.through(dynamo)
             orders.add_colours()
             assert 0 < len(orders.table.scan()) < 200

@@ -170,6 +170,16 @@ def query_holders(cluster):
     return found
 
 
+def node_without_largest_shard(cluster):
+    """Of the shards with keys. The placement differs from run to run."""
+    voters = holders(cluster)
+
+    def size(shard):
+        return int(cluster.shard(min(voters[shard]), shard)["data_size"])
+    largest = max(range(1, len(voters)), key=size)
+    return cluster[min(set(cluster.servers) - voters[largest])]
+
+
 def wait_until_placed(cluster, seconds=SECONDS):
     """Until all running nodes see that nothing is left to do."""
     def is_placed():
