@@ -163,8 +163,9 @@ class Data:
         self.client, self.ready, self.counts = client, set(), {}
 
     def index_memory(self):
-        """The guide excludes 2 to 4 bytes for each key on disk, and 1 for each key and element."""
-        return 4 * self.client("DBSIZE") + sum(self.counts.values())
+        """The guide excludes 2 to 4 bytes for each key on disk, and up to 3 for each key and
+        element."""
+        return 4 * self.client("DBSIZE") + 3 * sum(self.counts.values())
 
     def fill(self, kind, pattern, count, word=""):
         self.counts[pattern] = count

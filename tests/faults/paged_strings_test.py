@@ -148,7 +148,7 @@ def test_commands_on_a_string_of_twenty_times_the_memory_read_only_their_chunks(
 
 
 def test_a_command_that_needs_all_of_a_too_long_string_fails_and_changes_nothing():
-    size = 32 * MIB
+    size = 20 * MIB
     with Server(maxmemory="1mb") as server:
         with server.client() as client:
             asks(client, (("SETRANGE", "b", size - 1, "x"), size), ("SET result old", "OK"))

@@ -74,7 +74,7 @@ LARGE_CHANGES = {
     "script over shards": lambda key: ("EVAL", "redis.call('INCR', KEYS[2]) " + PUSH, 2, key,
                                        f"{key} other", 200000, "0123456789"),
     "result": lambda key: ("BITOP", "NOT", f"{{{key}}}not", key),
-    "transaction": lambda key: ("MSET", key, b"x" * 10 * MIB, f"{key} other", b"x" * 10 * MIB)}
+    "transaction": lambda key: ("MSET", key, b"x" * 7 * MIB, f"{key} other", b"x" * 7 * MIB)}
 
 
 @pytest.mark.parametrize("kind", [
@@ -319,7 +319,7 @@ def test_arguments_and_names_that_a_short_request_multiplies_stay_in_the_bound()
             same(r("SORT_RO", "list", "GET", "p*->" + "f" * 8000), [None] * 2000)
             gets = [word for number in range(300) for word in ("GET", f"p{number}:*")]
             is_refused(r("SORT_RO", "list", *gets))
-            same(r("SORT_RO", "list", *gets[:2 * 45]), [None] * 2000 * 45)
+            same(r("SORT_RO", "list", *gets[:2 * 28]), [None] * 2000 * 28)
 
 
 @pytest.mark.parametrize("shards", [1, 4])
@@ -340,7 +340,7 @@ def test_an_argument_that_each_key_needs_stays_in_the_bound(shards):
             reply = r("XREAD", *["COUNT", 1] * 50000, "STREAMS", *streams, *"$" * len(streams))
             assert reply is NULL_ARRAY or (shards > 1 and reply.startswith(b"OOM ")), reply
             is_refused(r("MIGRATE", "127.0.0.1", server.port, "", 0, 1, "KEYS", *["text"] * 600))
-            same(read("g", name, 18), NULL_ARRAY)
+            same(read("g", name, 18 if shards == 1 else 12), NULL_ARRAY)
 
 
 @pytest.mark.parametrize("shards", [1, 4])
@@ -534,6 +534,59 @@ def test_the_sources_of_all_shards_share_one_budget():
             is_refused(r("BITOP", "OR", "result", *keys[:600]))
             same(r("BITOP", "OR", "result", *keys[:200]), 100000)
             same(r("SINTER", "driver", *sets), [b"b" * 4000])
+
+
+GROW = """for i = ARGV[2] + 1, ARGV[3] + 0 do
+    local words = {ARGV[1], KEYS[1], i .. string.rep('x', ARGV[4])}
+    if ARGV[1] == 'ZADD' then table.insert(words, 3, i) end
+    redis.call(unpack(words))
+end"""
+COPYING = {  # The keys "a", "b" and "c" are in three shards.
+    ("APPEND", 100000): ["COPY a b", "COPY a {a}b", "BITOP NOT b a", "BITOP NOT {a}b a",
+                         "EVAL redis.call('SET',KEYS[1],redis.call('GET','a')) 1 b"],
+    ("RPUSH", 1000): ["COPY a b", "COPY a {a}b", "SORT a ALPHA STORE b", "SORT a BY c* STORE b"],
+    ("RPUSH", 10): ["COPY a b", "SORT a ALPHA STORE b", "SORT a BY c* STORE b"],
+    ("SADD", 100): ["SUNIONSTORE b a c", "SDIFFSTORE b a c", "SUNIONSTORE {a}b a {a}c"],
+    ("ZADD", 100): ["COPY a b", "ZUNIONSTORE b 2 a c", "ZRANGESTORE b a 0 -1"]}
+
+
+@pytest.mark.parametrize("adds, size", [
+    pytest.param(*kind, marks=[pytest.mark.soak] * (kind[0] not in ("APPEND", "SADD")))
+    for kind in COPYING])
+def test_no_size_of_a_value_takes_its_copies_beyond_the_bound(adds, size):
+    """Huge values are refused early. The peak is near the sizes at which the refusals begin."""
+    count, replies = 0, []
+    with Server(maxmemory="1mb", shards=4, appendfsync="no") as server, \
+            server.client(timeout=120) as r:
+        same(len({r("OBSERVE", "KEYSHARD", key) for key in "abc"}), 3)
+        for mib in 2, 5, 8, 11, 14, 18, 22, 29:
+            while count * (size + 40) < mib * MIB:
+                more = MIB // 4 // (size + 40)
+                same(r("EVAL", GROW, 1, "a", adds, count, count + more, size), None)
+                count += more
+            replies.append([])
+            for words in map(str.split, COPYING[adds, size]):
+                for requests in [words], [("MULTI",), ("GET", "c"), words, ("EXEC",)]:
+                    with stays_below(bound(1) + count * 10, server):  # the indexes of LevelDB
+                        replies[-1].append(r.pipeline(*requests)[-1])
+                        flush(r)
+                    r("DEL", "b", "{a}b")
+    assert not any(isinstance(reply, Error) for reply in replies[0]), replies[0]
+    assert all(b"OOM" in reply for reply in replies[-1]), replies[-1]
+
+
+def test_the_least_budget_is_enough_for_the_examples_of_the_guide_and_stays_in_the_bound():
+    strings = "local text = string.rep('x', 2^20) " \
+        "for i = 1, ARGV[1] do redis.call('SET', i, text) end return 1"
+    with Server(maxmemory="1mb", appendfsync="no") as server, server.client(timeout=120) as r:
+        with stays_below(bound(1), server):
+            for request, reply in [((PUSH, 1, "list", 300000, "0123456789"), 300000),
+                                   ((strings, 0, 35), 1)]:
+                same(r("EVAL", *request), reply)
+                flush(r)
+            is_refused(r("EVAL", strings, 0, 42))
+            is_refused(r("EVAL", "local kept = string.rep('k', 2^23) " + strings, 0, 35))
+        same(r("SET", "long", b"x" * 35 * MIB), b"OK")
 
 
 def test_the_subscriptions_of_one_request_have_the_budget():

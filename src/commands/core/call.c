@@ -482,14 +482,13 @@ static bool exceeds_disk_room(const struct call *c)
 static void charge_change(struct call *c)
 {
     uint64_t cost = cache_take_change_cost(c->shard.cache);
-    uint64_t max = c->env->limits.request_memory_max;
     c->budget.used += c->shard.cache->is_scratch ? 0 : cost;
     if (c->env->change_size_max != 0)
         c->env->turn_cost += cost;
     if (c->env->context == NULL)
         return;
     c->budget.lacks_disk_room = exceeds_disk_room(c);
-    c->budget.is_exceeded |= c->budget.lacks_disk_room || (c->budget.used > max && max != 0);
+    c->budget.is_exceeded |= c->budget.lacks_disk_room || call_memory_left(c) == 0;
 }
 
 /* Called after each change of a key. Clears the cache of lookups, counts the change, and makes the

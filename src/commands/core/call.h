@@ -103,6 +103,8 @@ struct call_pages {
 struct call_budget {
     uint64_t used;        /* the cost of its changes (data/keyspace/change_cost.h) */
     uint64_t loaded;      /* bytes of the cold keys that its commands have waited for */
+    uint64_t kept;        /* bytes that the command keeps: pages beyond maxmemory, or excerpts */
+    uint64_t script;      /* bytes of the script that has called the command */
     bool is_exceeded;     /* The command fails with CALL_NO_MEMORY, and so does its task. */
     bool lacks_disk_room; /* The error is CALL_NO_DISK_ROOM instead. */
 };

@@ -14,7 +14,8 @@ uint64_t call_memory_left(const struct call *c)
     uint64_t max = c->env->limits.request_memory_max;
     if (max == 0)
         return UINT64_MAX;
-    return max > c->budget.used ? max - c->budget.used : 0;
+    uint64_t taken = c->budget.used + c->budget.kept + c->budget.script;
+    return max > taken ? max - taken : 0;
 }
 
 void call_exceed_budget(struct call *c)

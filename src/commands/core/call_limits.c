@@ -16,11 +16,9 @@ bool call_check_string_size(struct call *c, uint64_t size)
     return false;
 }
 
-/* A change of a scratch cache has no rows, and is never undone. */
 static bool check_cost(struct call *c, uint64_t cost)
 {
-    uint64_t max = c->env->limits.request_memory_max;
-    if (c->budget.used + cost <= max || max == 0 || c->shard.cache->is_scratch)
+    if (cost <= call_memory_left(c))
         return true;
     call_error_and_fail_task(c, CALL_NO_MEMORY);
     return false;

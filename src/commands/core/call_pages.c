@@ -48,4 +48,5 @@ void call_end_page_use(struct call *c)
         c->env->report_damaged_pages(c);
     cache_end_page_use(c->pages.cache);
     c->pages.cache = NULL;
+    c->budget.kept = 0;
 }

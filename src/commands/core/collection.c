@@ -222,8 +222,9 @@ bool collection_find_first_existing_key(struct call *c, int first, int count, en
 
 static void reply_payload(struct call *c, struct value *value)
 {
+    enum { COPIES = 4 }; /* as a value, a payload, a reply and the result of a step */
     struct buf payload = {0};
-    if (value->count > 0)
+    if (value->count > 0 && call_check_memory(c, COPIES * value_memory(value)))
         rdb_write_payload(&(struct rdb_source){.value = value}, &payload);
     reply_bulk(&c->reply, buf_bytes(&payload));
     buf_free(&payload);

@@ -37,9 +37,10 @@ static inline uint64_t change_cost_of_elements(uint64_t memory, uint64_t count)
 }
 
 /* The same for the bytes of a string. Its chunks need no large block of a blob file, and its object
- * displaces other objects. No other change of this size costs less. */
+ * displaces other objects, if maxmemory has room for any. No other change of this size costs less.
+ */
 static inline uint64_t change_cost_of_string(uint64_t size)
 {
     uint64_t small = size < CHANGE_SMALL_ROW_MAX ? size : CHANGE_SMALL_ROW_MAX;
-    return size + size / 2 + small * CHANGE_COST_OF_SMALL_BYTE;
+    return size + size / 4 * 3 + small * CHANGE_COST_OF_SMALL_BYTE;
 }

@@ -172,7 +172,9 @@ static void run_command(struct evaluation *evaluation, const struct command *com
     const struct call_outer outer = call_enter_script_command(c, command, argv, argc, reply);
     /* The time up to now was spent by the script itself, not by the command that it calls. */
     exec_add_busy_time(evaluation->task->exec, evaluation->task->request);
+    c->budget.script = evaluation->task->memory.script = evaluation->script.memory;
     multi_run_inner_command(evaluation->task, container);
+    c->budget.script = 0;
     call_leave_script_command(c, &outer);
 }
 

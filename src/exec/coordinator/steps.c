@@ -9,6 +9,8 @@
 #include "exec/state/events.h"
 #include "exec/txn/too_large.h"
 
+enum { COMMANDS_KEPT_MAX = 1 << 20 }; /* a larger buffer is freed when its step is sent */
+
 /* ---- declaring locks ---- */
 
 void txn_declare_lock(struct txn *txn, uint32_t shard, struct txn_lock lock)
@@ -79,10 +81,19 @@ void txn_repeat_if_large(struct txn *txn)
         txn_end_attempt(txn, TXN_END_REPEAT, txn->first->id);
 }
 
-bool txn_keep_copies(struct txn *txn, uint64_t size)
+static bool exceeds_budget(const struct txn *txn, uint64_t more)
 {
-    enum { COPY_COUNT = 3 }; /* as a result, as a value, and as the command that stores it */
-    txn_task(txn)->memory.command = COPY_COUNT * size;
+    return txn->cost + txn_task(txn)->memory.script + more > exec_request_memory_max(txn_exec(txn));
+}
+
+/* The participants may be on this node. Freed copies count, because they stay resident for a
+ * moment. */
+bool txn_keep_copies(struct txn *txn, uint64_t received, uint64_t sent)
+{
+    uint64_t size = TXN_RECEIVED_COPIES * received + TXN_SENT_COPIES * sent;
+    txn_task(txn)->memory.command = size;
+    if (txn->stage != TXN_IDLE && exceeds_budget(txn, size))
+        txn_fail(txn, BYTES_LITERAL(CALL_NO_MEMORY));
     txn_repeat_if_large(txn);
     return txn->stage != TXN_IDLE;
 }
@@ -123,6 +134,8 @@ static void send_step(struct txn *txn, struct participant_view *participant,
     txn->sent_size += participant->commands.size;
     participant->needs_step = false;
     buf_clear(&participant->locks);
+    if (participant->commands.capacity > COMMANDS_KEPT_MAX)
+        buf_free(&participant->commands);
     buf_clear(&participant->commands);
 }
 
@@ -218,7 +231,7 @@ static void read_result(struct txn *txn, struct txn_call *call)
     if ((result->flags & TXN_RESULT_FAILS_TASK) != 0) {
         struct bytes error = resp_error_text(result->reply);
         txn_fail_step(txn, error);
-    } else if (txn->cost > txn_exec(txn)->env.limits.request_memory_max) {
+    } else if (exceeds_budget(txn, 0)) {
         txn_fail(txn, BYTES_LITERAL(CALL_NO_MEMORY));
     } else if (exec_lacks_room_for_steps(txn_exec(txn), txn->cost)) {
         txn_fail(txn, BYTES_LITERAL(CALL_NO_DISK_ROOM));

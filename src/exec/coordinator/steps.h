@@ -49,9 +49,15 @@ void txn_limit_results(struct txn *txn, uint64_t size);
 /* Ends the attempt if its task must wait as a large request (exec/task/large_requests.h). */
 void txn_repeat_if_large(struct txn *txn);
 
-/* The same for a command that has received `size` bytes of values, which it will copy. Returns
- * false if the attempt has ended. */
-MUST_USE bool txn_keep_copies(struct txn *txn, uint64_t size);
+enum {
+    TXN_RECEIVED_COPIES = 3, /* as a message, a result and a value */
+    TXN_SENT_COPIES = 4,     /* as a command, a message, a step and rows */
+};
+
+/* Like txn_repeat_if_large, for a command that has received `received` bytes of values, and is
+ * about to send `sent` bytes of values that its client has not sent. If their copies exceed the
+ * budget, the request gets CALL_NO_MEMORY. Returns false if the attempt has ended. */
+MUST_USE bool txn_keep_copies(struct txn *txn, uint64_t received, uint64_t sent);
 
 struct exec *txn_exec(const struct txn *txn);
 uint32_t txn_shard_of_key(const struct txn *txn, struct bytes key);

@@ -17,6 +17,7 @@ enum {
     SMALL_SIZE_MAX = 16 << 10, /* Copying so many bytes costs about as much as another round. */
     ELEMENT_SIZE = 16,         /* as for RESTORE */
     BYTES_PER_WORK = 256,      /* as for DUMP */
+    COPIES = 4, /* of an excerpt: as pages or a value, a payload, a reply and a result */
 };
 
 static enum excerpt_kind kind_of(const struct bytes *argv)
@@ -33,7 +34,7 @@ bool excerpt_needs_values(const struct bytes *argv, int argc)
 
 static bool may_grow(struct call *c, const struct edit *part)
 {
-    return call_check_memory(c, value_memory(part->value));
+    return call_check_memory(c, COPIES * value_memory(part->value));
 }
 
 static struct value *make_short_list(const struct call *c)
@@ -231,6 +232,12 @@ static bool check_size(struct call *c, uint64_t size)
     return size <= EXCERPTS_SIZE_MAX;
 }
 
+/* Before an excerpt of this size is made. */
+static bool check_copies(struct call *c, uint64_t size)
+{
+    return check_size(c, size) && call_check_memory(c, COPIES * size);
+}
+
 /* Only the head of the object may be in memory. */
 static uint32_t count_elements(const struct object *object)
 {
@@ -269,14 +276,15 @@ static bool has_exact_size(const struct object *object)
 
 static bool may_copy(struct call *c, const struct object *object)
 {
-    return (!has_exact_size(object) || check_size(c, measure_value(object))) &&
-           call_expect_work(c, measure_value(object) / BYTES_PER_WORK);
+    uint64_t size = measure_value(object);
+    return (has_exact_size(object) ? check_copies(c, size) : call_check_memory(c, size)) &&
+           call_expect_work(c, size / BYTES_PER_WORK);
 }
 
 static void reply_whole_value(struct call *c, const struct object *object, bool is_transient)
 {
     char scratch[STRING_INT_TEXT_MAX];
-    if (object->type == TYPE_STRING && !check_size(c, string_size(object)))
+    if (object->type == TYPE_STRING && !check_copies(c, string_size(object)))
         return;
     object = call_find_again(c, c->argv[1]); /* A long string may have been only a head. */
     if (object == NULL || !may_copy(c, object))

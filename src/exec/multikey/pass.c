@@ -34,6 +34,8 @@ static bool move_replied_elements(const struct multikey *multikey, struct list_m
                                   struct bytes reply)
 {
     size_t count;
+    if (!txn_keep_copies(multikey->txn, reply.size, reply.size))
+        return false;
     if (!resp_read_head(&reply, RESP_ARRAY, &count))
         count = 1;
     struct bytes *push = txn_allocate(multikey->txn, (count + 2) * sizeof(*push));
@@ -141,7 +143,7 @@ bool multikey_store_result(struct multikey *multikey)
         return true;
     }
     if (payload.size <= EXCERPTS_SIZE_MAX)
-        return txn_keep_copies(multikey->txn, payload.size) &&
+        return txn_keep_copies(multikey->txn, payload.size, payload.size) &&
                store_payload(multikey, multikey_key(multikey, target), payload);
     txn_fail(multikey->txn, BYTES_LITERAL(EXCERPTS_TOO_LARGE));
     return false;

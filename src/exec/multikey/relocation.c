@@ -158,7 +158,7 @@ static bool pass_slice(struct relocation *relocation)
     if (!decode_rows(&calls[0], &next, &rows) ||
         (next.size > 0 && bytes_compare(next, argv[2]) <= 0))
         return multikey_fail_bad_reply(multikey);
-    if (rows.size >= LARGE_SLICE_SIZE && !txn_keep_copies(multikey->txn, rows.size))
+    if (rows.size >= LARGE_SLICE_SIZE && !txn_keep_copies(multikey->txn, rows.size, 0))
         return false;
     buf_clear(&relocation->next);
     buf_append(&relocation->next, next);

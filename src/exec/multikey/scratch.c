@@ -10,8 +10,8 @@ enum { LOOP_SIZE_MAX = 64 << 10 };
 
 /* The memory that the fetch of a key needs. */
 enum {
-    MISSED_KEY_SIZE = 640, /* for a key that a pattern names, without its name */
-    NAME_COPIES = 8,       /* as an event, a key, a command, a message and a lock */
+    MISSED_KEY_SIZE = 1024, /* for a key that a pattern names, without its name */
+    NAME_COPIES = 8,        /* as an event, a key, a command, a message and a lock */
 };
 
 /* In scratch->events, the key follows this struct. */
@@ -159,8 +159,7 @@ bool scratch_fetch(struct scratch *scratch)
         if (!key->is_fetched)
             *call++ = make_fetch(multikey, &key->need);
     }
-    /* Each excerpt needs at least its size again when it is decoded. */
-    txn_limit_results(multikey->txn, scratch->env.limits.request_memory_max / 2);
+    txn_limit_results(multikey->txn, scratch->env.limits.request_memory_max / TXN_RECEIVED_COPIES);
     bool continues = multikey_execute_checked(multikey, calls, count);
     txn_limit_results(multikey->txn, 0);
     if (!continues)
@@ -176,7 +175,7 @@ bool scratch_fetch(struct scratch *scratch)
     }
     if (scratch->fetched_size > EXCERPTS_SIZE_MAX)
         txn_fail(multikey->txn, BYTES_LITERAL(EXCERPTS_TOO_LARGE));
-    return txn_keep_copies(multikey->txn, scratch->fetched_size);
+    return txn_keep_copies(multikey->txn, scratch->fetched_size, 0);
 }
 
 /* ---- the run, which may be on a helper thread ---- */
@@ -326,6 +325,7 @@ static void run_in_new_memory(void *context)
         scratch->load_err = load_key(scratch, cache, key);
     }
     prepare_call(scratch, cache);
+    scratch->call.budget.kept = scratch->fetched_size + cache_memory(cache);
     if (scratch->load_err == RDB_OK)
         call_run(&scratch->call);
     for (struct scratch_key *key = scratch->first; key != NULL; key = key->next) {
@@ -431,13 +431,15 @@ static bool write_back(struct scratch *scratch, struct bytes copy)
     const struct multikey *multikey = scratch->multikey;
     ASSERT(scratch->keeps_changes);
     struct txn_call *calls = txn_allocate(multikey->txn, scratch->keys.count * sizeof(*calls));
-    size_t count = 0;
+    size_t count = 0, size = 0;
     for (const struct scratch_key *key = scratch->first; key != NULL; key = key->next) {
+        struct bytes payload = copy.size > 0 ? copy : buf_bytes(&key->payload);
         if (key->is_changed)
-            calls[count++] =
-                make_write(multikey, key, copy.size > 0 ? copy : buf_bytes(&key->payload));
+            calls[count++] = make_write(multikey, key, payload);
+        size += key->is_changed ? payload.size : 0;
     }
-    return multikey_execute_checked(multikey, calls, count);
+    return txn_keep_copies(multikey->txn, scratch->fetched_size + copy.size, size) &&
+           multikey_execute_checked(multikey, calls, count);
 }
 
 bool scratch_write_back(struct scratch *scratch)
@@ -456,7 +458,7 @@ bool scratch_write_back_copy(struct scratch *scratch, const struct scratch_key *
         return false;
     if (!excerpt_decode(call.result.reply, &whole) || whole.payload.size == 0)
         return multikey_fail_bad_reply(multikey);
-    return txn_keep_copies(multikey->txn, whole.payload.size) && write_back(scratch, whole.payload);
+    return write_back(scratch, whole.payload);
 }
 
 bool scratch_run_without_keys(const struct multikey *multikey)

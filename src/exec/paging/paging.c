@@ -19,7 +19,8 @@ enum {
     SHARE_IF_DATA_EXCEED = 16,
     /* A value loses its index below this part of the size at which it gets one. */
     KEPT_SHARE = 4,
-    LARGE_VALUE_MIN = 32 << 20, /* part of what the process may need beyond maxmemory */
+    LARGE_VALUE_MIN = 32 << 20,   /* part of what the process may need beyond maxmemory */
+    LOADED_STRING_MIN = 20 << 20, /* With two copies, such a string fits into the least budget. */
 };
 
 struct shard_paging {
@@ -103,7 +104,8 @@ static struct paging_policy choose_policy(const struct exec *exec, bool is_stopp
 {
     struct paging_policy policy = choose_sizes(exec);
     policy.converts = exec->refusal.error == NULL && !is_stopping;
-    policy.string_loaded_max = paging_large_value_max(exec);
+    policy.string_loaded_max =
+        exec->limits.memory_max > LOADED_STRING_MIN ? exec->limits.memory_max : LOADED_STRING_MIN;
     policy.string_min =
         policy.cold_min < policy.string_loaded_max ? policy.cold_min : policy.string_loaded_max;
     policy.limits = PAGE_LIMITS_DEFAULT;

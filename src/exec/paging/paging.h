@@ -28,6 +28,5 @@ void paging_record_entry(struct exec_shard *es, const struct entry *entry);
  * must then join loader_await_conversion. REQUIRES: cache_has_frozen_value. */
 bool paging_would_disturb_conversion(const struct exec_shard *es, const struct request *request);
 
-/* Returns the size of the largest string that a command may load, and of the largest reply that it
- * may make from pages. */
+/* Returns the size of the largest reply that a command may make from pages. */
 uint64_t paging_large_value_max(const struct exec *exec);

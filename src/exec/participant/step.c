@@ -64,6 +64,7 @@ struct step {
     bool is_open, is_idle;
     struct buf reply, events, changes; /* of the present command */
     struct reply_bound bound;
+    size_t rows_before; /* bytes of the held rows before the present command */
     struct buf results;
 };
 
@@ -556,6 +557,7 @@ static void prepare_call(struct task *task, const struct queued *queued, struct 
     call_use_shard(&task->call, task->shard->cache);
     task->call.only_checks = (encoded.flags & TXN_COMMAND_ONLY_CHECKS) != 0;
     task->call.budget = step->participant->budget;
+    step->rows_before = task->shard->cache->open_size;
     task->memory = (struct task_memory){
         .loaded_elsewhere = measure_loads_of_other_shards(exec, step->participant),
         .may_fail = (step->input.flags & TXN_MAY_FAIL_IF_LARGE) != 0};
@@ -644,6 +646,17 @@ static uint32_t take_busy_us(struct task *task)
     return busy_us < UINT32_MAX ? (uint32_t)busy_us : UINT32_MAX;
 }
 
+/* The rows of a participant are also in the buffer that encodes its P row, in the entry of this
+ * row, and in the participant's own copy of it. */
+static uint64_t measure_cost(const struct task *task)
+{
+    enum { PREPARED_COPIES = 3 };
+    const struct step *step = step_of(task->request);
+    size_t rows = task->shard->cache->open_size;
+    uint64_t cost = task->call.budget.used - step->participant->budget.used;
+    return cost + (rows > step->rows_before ? PREPARED_COPIES * (rows - step->rows_before) : 0);
+}
+
 static void append_result(struct task *task, uint8_t flags)
 {
     struct step *step = step_of(task->request);
@@ -676,7 +689,7 @@ static void append_result(struct task *task, uint8_t flags)
         refuse_step(step, CALL_NO_MEMORY);
         return;
     }
-    uint64_t cost = c->budget.used - step->participant->budget.used;
+    uint64_t cost = measure_cost(task);
     txn_result_append(&step->results, &(struct txn_result){.flags = result_flags_of(c),
                                                            .hits = is_quiet ? 0 : counts.hits,
                                                            .misses = is_quiet ? 0 : counts.misses,

@@ -175,10 +175,11 @@ static size_t size_of_command(const struct queued *command)
 }
 
 /* A script can pass one long string thousands of times, and a step has a copy of each. */
-static bool has_too_large_arguments(const struct task *task, const struct queued *command)
+static bool keep_copies_of_arguments(struct task *task, const struct queued *command)
 {
-    uint64_t max = exec_request_memory_max(task->exec) / 2;
-    return task->call.in_script && max != 0 && size_of_command(command) > max;
+    enum { SMALL_SIZE_MAX = 64 << 10 };
+    size_t size = task->call.in_script ? size_of_command(command) : 0;
+    return size <= SMALL_SIZE_MAX || txn_keep_copies(task_txn(task), 0, size);
 }
 
 void over_shards_run_command(struct task *task)
@@ -193,8 +194,8 @@ void over_shards_run_command(struct task *task)
     } else if ((c->command->runs & (RUN_SCRIPT | RUN_LOCAL)) != 0 ||
                following_is_joint_batch(c->command)) {
         call_run(c);
-    } else if (has_too_large_arguments(task, &command)) {
-        txn_fail(txn, BYTES_LITERAL(CALL_NO_MEMORY));
+    } else if (!keep_copies_of_arguments(task, &command)) {
+        ASSERT(task->is_aborted || task_has_failed(task));
     } else if ((c->command->runs & RUN_ALL_SHARDS) != 0) {
         run_on_database(task, &command);
     } else if (command_is_service(c->command)) {

@@ -124,12 +124,12 @@ void exec_limit_changes(struct exec *exec, size_t size_max)
     exec->env.turn_cost = 0;
 }
 
-/* The rows of a step are logged twice, and the cost of a row is about twice its size or more. While
- * writes are refused, the admission of each step takes its room. */
+/* The rows of a step are logged twice, and the cost of such a row is about four times its size or
+ * more. While writes are refused, the admission of each step takes its room. */
 bool exec_lacks_room_for_steps(const struct exec *exec, uint64_t cost)
 {
     size_t max = exec->env.change_size_max;
-    return exec->refusal.error == NULL && max != 0 && cost > max;
+    return exec->refusal.error == NULL && max != 0 && cost / 2 > max;
 }
 
 bool exec_has_admitted_deletes(struct exec *exec)

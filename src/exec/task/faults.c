@@ -79,8 +79,15 @@ static void make_room_for_pages(struct exec_shard *es)
         (void)cache_drop_pages(es->cache, memory - memory_max);
 }
 
+/* Pinned pages displace other objects. Only the rest counts for the budget of the request. */
+static uint64_t pinned_size_beyond_maxmemory(const struct exec_shard *es)
+{
+    uint64_t pinned = es->cache->pages->pager.pinned_size, max = es->exec->limits.memory_max;
+    return pinned > max ? pinned - max : 0;
+}
+
 /* Returns CALL_PAGES_LOADED if the task must wait for the pages. */
-static enum call_page_result choose_reaction(struct exec_shard *es, const struct call *c)
+static enum call_page_result choose_reaction(struct exec_shard *es, struct call *c)
 {
     const struct task *task = task_of(c);
     if (c->is_aborted || (task != NULL && task->is_aborted))
@@ -98,6 +105,7 @@ static enum call_page_result choose_reaction(struct exec_shard *es, const struct
     /* An import cannot continue after a failed command. */
     if (call_is_from_upstream(c))
         return CALL_PAGES_LOADED;
+    c->budget.kept = pinned_size_beyond_maxmemory(es);
     return uses_too_much_memory(es, c) ? CALL_PAGES_TOO_MANY : CALL_PAGES_LOADED;
 }
 

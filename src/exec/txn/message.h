@@ -172,7 +172,7 @@ struct txn_result {
     uint32_t hits, misses;
     uint32_t checked_keys; /* as in struct call */
     uint64_t changed_keys; /* call.changes */
-    uint64_t cost;         /* of its changes, as in call.budget.used */
+    uint64_t cost;         /* of its changes, as in call.budget.used, and of their P row */
     uint32_t busy_us;      /* the duration of the command, without its waits */
     struct bytes reply;
     struct bytes events;  /* txn_event_next */
