@@ -124,7 +124,7 @@ void leadership_handle_snapshot(struct exec *exec, uint32_t shard, uint64_t inde
     large_entry_forget(es);
     if (exec->origin != NULL)
         origin_handle_snapshot(exec->origin, shard, index);
-    gate_forget_applied_terms(es);
+    gate_take_terms_from_lineage(es);
     freshness_note_snapshot(exec);
     cache_replace_by_snapshot(es->cache, index, rows);
     participants_replace_rows(exec->participants, es, rows);

@@ -1,7 +1,9 @@
 """A node forwards writes, loses their answers, and then receives a snapshot instead of their log
-entries. Its clients get their replies nevertheless, from the receipts of the shard. --soak runs
-more rounds.
+entries. Its clients get their replies nevertheless, from the receipts of the shard. If the node
+was the leader, the lineage of the snapshot shows the fate of its writes. --soak runs more rounds.
 """
+
+import pytest
 
 from cluster import Cluster
 from links import FORWARD
@@ -74,9 +76,9 @@ def restart_others(cluster):
     cluster.start_all()
 
 
-def run_storm(end_round):
+def run_storm(end_round, cut_off=cut_off_origin):
     def outrun_origin(cluster, _origin, _draw):
-        cut_off_origin(cluster, counters)
+        cut_off(cluster, counters)
         before = snapshots_received(cluster)
         compact_logs(cluster)
         cluster.links.reset(ORIGIN)
@@ -103,3 +105,18 @@ def test_an_origin_that_becomes_the_leader_finds_its_receipts_in_the_snapshot():
         cluster.transfer(ORIGIN)
         cluster.links.heal()
     run_storm(end_round)
+
+
+@pytest.mark.parametrize("are_committed", [True, False])
+def test_a_deposed_leader_finds_the_fate_of_its_writes_in_the_snapshot(are_committed):
+    def depose(cluster, counters):
+        cluster.transfer(ORIGIN)
+        counters.wait_for_steps()
+        for other in OTHERS:
+            (cluster.links.cut_one_way if are_committed else cluster.links.cut)(other, ORIGIN)
+        wait_for(lambda: facts(cluster, ORIGIN)["role"] != "leader", 60, "its resignation")
+
+    def end_round(cluster, has_snapshot):
+        cluster.links.heal()
+        wait_for(has_snapshot, 60, "a snapshot")
+    run_storm(end_round, depose)

@@ -77,11 +77,11 @@ void gate_record_applied_term(struct exec_shard *es, const struct entry *entry)
     add_term(es, (struct term_range){.term = entry->term, .first = entry->index});
 }
 
-/* A deposed leader whose replica has moved never receives the entries of its successor. But the
- * lineage shows the term of each entry with rows, and so of each write. An entry without rows may
- * get a later term here, which only repeats a request without effect. */
-static void take_terms_from_lineage(struct exec_shard *es)
+/* The lineage shows the term of each entry with rows, and so of each write. An entry without rows
+ * may get a later term here, which only repeats a request without effect. */
+void gate_take_terms_from_lineage(struct exec_shard *es)
 {
+    es->history.count = 0;
     struct store_meta position = shard_applied_position(es->shard);
     struct fields runs = fields_of(position.lineage);
     struct lineage_run before = {0};
@@ -100,13 +100,6 @@ static void take_terms_from_lineage(struct exec_shard *es)
         add_term(es, (struct term_range){.term = run.term, .first = before.last_index + 1});
         before = run;
     }
-}
-
-void gate_forget_applied_terms(struct exec_shard *es)
-{
-    es->history.count = 0;
-    if (shard_is_placed(es->shard))
-        take_terms_from_lineage(es);
 }
 
 /* Returns the term of an applied entry; 0 if it was applied too long ago. */

@@ -68,5 +68,6 @@ int gate_store_all(struct exec *exec, const struct exec_gate *by_shard, uint32_t
 /* Records the term of the applied entry. */
 void gate_record_applied_term(struct exec_shard *es, const struct entry *entry);
 
-/* To be called when a snapshot has replaced the applied entries, or they were deleted. */
-void gate_forget_applied_terms(struct exec_shard *es);
+/* To be called when a snapshot has replaced the applied entries, or they were deleted. A deposed
+ * leader then never receives the entries that show the fate of its writes. */
+void gate_take_terms_from_lineage(struct exec_shard *es);

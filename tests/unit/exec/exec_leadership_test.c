@@ -165,18 +165,18 @@ static void gates_look_back_over_so_many_changes_of_leadership_and_no_more(void 
     assert_int_equal(after_leaders(EXEC_TERM_RANGES), EXEC_GATE_UNKNOWN);
 }
 
-static void a_gate_below_an_install_is_unknown(void **state)
+static void an_install_keeps_the_fate_of_each_write(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new(1);
-    write_ahead(f, &f->a, "SET k v");
-    lose(f, 0);
-    rival_commits(f, 0);
+    write_ahead(f, &f->a, "SET k one");
+    send(f, &f->b, "SET k two");
+    rival_replaces(f, 0, f->a.gates[0].index);
     box_turns(&f->box, 2);
-    assert_int_equal(gate_of(f, &f->a), EXEC_GATE_OPEN);
     leadership_handle_snapshot(f->box.exec, 0, shard_applied_index(shard_of(f, 0)),
                                bytes_of(NULL, 0));
-    assert_int_equal(gate_of(f, &f->a), EXEC_GATE_UNKNOWN);
+    assert_int_equal(gate_of(f, &f->a), EXEC_GATE_OPEN);
+    assert_int_equal(gate_of(f, &f->b), EXEC_GATE_REPLACED);
     fixture_free(f);
 }
 
@@ -540,7 +540,7 @@ int main(void)
         cmocka_unit_test(a_reply_of_which_nothing_is_heard_in_time_is_unknown),
         cmocka_unit_test(a_gate_that_no_leadership_was_lost_over_waits_as_long_as_it_takes),
         cmocka_unit_test(gates_look_back_over_so_many_changes_of_leadership_and_no_more),
-        cmocka_unit_test(a_gate_below_an_install_is_unknown),
+        cmocka_unit_test(an_install_keeps_the_fate_of_each_write),
         cmocka_unit_test(a_blocked_request_is_sent_away_when_a_leader_is_known),
         cmocka_unit_test(a_blocked_request_goes_on_waiting_when_the_lead_is_won_again),
         cmocka_unit_test(a_pop_that_a_lost_push_served_is_lost_with_it),
