@@ -102,6 +102,9 @@ def test_every_read_of_a_missing_key_is_an_event(r, server):
         # In a script, the source and the target are the same string of Lua.
         ask(r, ("EVAL", "return redis.call(unpack(ARGV))", 1, "z", *request.split()), 0)
         same(listener.events(), [("__keyevent@0__:keymiss", "z")])
+    asks(r, ("RPUSH list word z", 2), ("SET word text", "OK"))
+    assert r("SORT", "list", "BY", "*").startswith(b"ERR One or more scores")
+    same(listener.events(), [("__keyevent@0__:keymiss", "z")])
     asks(r, ("OBJECT ENCODING none", None), ("MEMORY USAGE none", None))
     same(listener.events(), [])
     same(r("CONFIG", "SET", "notify-keyspace-events", ""), b"OK")

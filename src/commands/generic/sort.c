@@ -263,9 +263,11 @@ static bool parse_weight(struct bytes text, double *weight)
 }
 
 /* Determines the text or number by which each element is sorted. If a number is needed and the text
- * is not a number, replies an error and returns false. */
+ * is not a number, replies an error and returns false. As in Redis, all keys are looked up before
+ * that, which clients see as events. */
 static bool compute_sort_keys(struct call *c, const struct sort *sort, struct items *items)
 {
+    bool is_valid = true;
     for (size_t i = 0; i < items->count && !sort->is_unsorted; i++) {
         struct text by = items->list[i].element;
         if (sort->by_at != 0)
@@ -275,14 +277,12 @@ static bool compute_sort_keys(struct call *c, const struct sort *sort, struct it
             items->list[i].position = i;
         if (!check_memory(c, items, 0))
             return false;
-        if (sort->is_alpha || !by.exists)
-            continue;
-        if (!parse_weight(text_of(items, by), &items->list[i].score)) {
-            call_error(c, "ERR One or more scores can't be converted into double");
-            return false;
-        }
+        if (!sort->is_alpha && by.exists)
+            is_valid &= parse_weight(text_of(items, by), &items->list[i].score);
     }
-    return true;
+    if (!is_valid)
+        call_error(c, "ERR One or more scores can't be converted into double");
+    return is_valid;
 }
 
 /* ---- ordering ---- */
