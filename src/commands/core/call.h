@@ -250,6 +250,9 @@ static inline bool call_is_from_upstream(const struct call *c)
 #define CALL_NO_MEMORY                                                                             \
     "OOM the request needs more memory than maxmemory allows for one request; nothing was "        \
     "changed; send it in parts"
+#define CALL_VALUE_TOO_LARGE                                                                       \
+    "OOM the command needs more of a large value at once than maxmemory allows; use the "          \
+    "value in parts, or a hash tag if the keys of the command are in several shards"
 
 #define CALL_NO_DISK_ROOM                                                                          \
     "MISCONF The disk is too full to record so many changes at once; nothing was changed; "        \

@@ -33,8 +33,7 @@ static const char *choose_abort_error(const struct call *c)
     if (c->budget.is_exceeded)
         return c->budget.lacks_disk_room ? CALL_NO_DISK_ROOM : CALL_NO_MEMORY;
     if (c->pages.result == CALL_PAGES_TOO_MANY)
-        return "OOM the command needs more of a large value at once than maxmemory allows; use the "
-               "value in parts, or a hash tag if the keys of the command are in several shards";
+        return CALL_VALUE_TOO_LARGE;
     return "IOERR a value could not be read from disk; see the log";
 }
 

@@ -235,7 +235,12 @@ static bool check_size(struct call *c, uint64_t size)
 /* Before an excerpt of this size is made. */
 static bool check_copies(struct call *c, uint64_t size)
 {
-    return check_size(c, size) && call_check_memory(c, COPIES * size);
+    if (!check_size(c, size))
+        return false;
+    bool fits = COPIES * size <= call_memory_left(c);
+    if (!fits)
+        call_error_and_fail_task(c, CALL_VALUE_TOO_LARGE);
+    return fits;
 }
 
 /* Only the head of the object may be in memory. */
