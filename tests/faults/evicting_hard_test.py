@@ -108,7 +108,7 @@ def test_data_larger_than_the_limit_is_written_and_evicted():
             def settles():
                 ask(r, "SET next 1 EX 1000", "OK")
                 wait_for(lambda: data_size(server) <= LIMIT, 20, "the data below their limit")
-            same(r("SET", "huge", "v" * 40 * MB, "EX", 1000), b"OK")
+            same(r("SET", "huge", "v" * 35 * MB, "EX", 1000), b"OK")
             settles()
             ask(r, "MULTI", "OK")
             for i in range(30):
