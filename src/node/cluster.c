@@ -532,7 +532,8 @@ static void check_health(struct node *node)
     for (uint32_t id = 0; id < node->replicas.shard_count; id++) {
         struct health_stall stall = health_find_stall(node->health, id);
         gate_set_stall(node->exec, id,
-                       (struct exec_stall){stall.reason, stall.is_commit, stall.is_cut_off});
+                       (struct exec_stall){stall.reason, stall.is_commit, stall.is_cut_off,
+                                           health_awaits_successor(node->health, id)});
     }
 }
 

@@ -7,6 +7,7 @@ import binascii
 import errno
 import os
 import shutil
+import time
 
 import pytest
 
@@ -77,6 +78,29 @@ def test_a_node_with_a_full_disk_gives_its_shards_away_and_gets_them_back_when_i
         same(fields(cluster, leader, "raft", f"shard0_peer{sick}")["sick"], "disk-reserve")
         set_full(cluster, sick, False)
         wait_for(lambda: sick in (cluster.leaders(4) or []), PATIENCE, "a shard to come back")
+
+
+def test_writes_on_a_full_disk_wait_a_while_for_a_voter_that_can_take_the_shard():
+    """The leader remembers the killed node as healthy."""
+    with Cluster(3, has_links=True) as cluster:
+        leader = cluster.leader()
+        successor, killed = cluster.followers(leader)
+        set_full(cluster, successor, True)
+        wait_for(lambda: fields(cluster, leader, "raft", f"shard0_peer{successor}")["sick"]
+                 != "none", PATIENCE, "the report")
+        cluster.kill(killed)
+        time.sleep(2)  # Until then, the leader would try to transfer its shard to the killed node.
+        with cluster.client(leader, timeout=PATIENCE) as client:
+            begin = time.monotonic()
+            set_full(cluster, leader, True)
+            is_error(client("SET", "k", "v"), b"MISCONF")
+            assert time.monotonic() - begin > 1.5
+            set_full(cluster, leader, False)
+            begin = time.monotonic()
+            set_full(cluster, leader, True)
+            client.send("SET", "k", "v")
+            set_full(cluster, successor, False)
+            assert client.read() == b"OK" or time.monotonic() - begin > 1.5
 
 
 def test_if_all_nodes_are_sick_one_of_them_keeps_leading_and_errors_name_it():

@@ -375,6 +375,7 @@ static inline bool is_leader_unready(struct exec_shard *es, struct request *requ
     else if (es->stall.reason != NULL && is_stopped_by_stall(es, request))
         *out = refuse_during_stall(es, request);
     else if (!leader_may_change_shard(es) || yields_to_background_work(es, request) ||
+             (es->stall.awaits_successor && request_may_write(request)) ||
              !leader_confirm_read(es, request))
         *out = admit_to_queue(es);
     else

@@ -34,6 +34,7 @@ struct exec_stall {
      * shrink. */
     bool is_commit;
     bool is_cut_off; /* No quorum confirms the leadership, so reads end, too. Implies is_commit. */
+    bool awaits_successor; /* Writes wait for another leader. Independent of the other fields. */
 };
 void gate_set_stall(struct exec *exec, uint32_t shard, struct exec_stall stall);
 

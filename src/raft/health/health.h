@@ -98,6 +98,9 @@ const char *health_level_text(unsigned level);
 void health_set_users_old(struct health *health, bool are_old);
 
 enum health_level health_level_of_shard(const struct health *health, uint32_t shard);
+/* True while this node lacks disk space, and a healthier voter may soon take the shard. Writes
+ * should then wait instead of being refused. */
+bool health_awaits_successor(const struct health *health, uint32_t shard);
 enum health_level health_level_of_node(const struct health *health); /* the worst of all shards */
 
 /* True if the other node is linked, and has sent something within the last second, or is this

@@ -41,6 +41,8 @@ struct shard_level {
     uint64_t began_us;          /* when `cause` last changed */
     uint64_t users_fit_us;      /* when the users were last not old, or the shard had no leader */
     uint64_t retry_us;          /* no transfer of leadership begins before this time */
+    uint64_t wait_end_us;       /* of the wait for a successor */
+    bool awaits_successor;
 };
 
 /* The progress of the commit index of one shard; see commits.c. */

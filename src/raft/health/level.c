@@ -23,6 +23,8 @@ enum {
     /* After a start or an outage, the first shard may get its leader later than the others. So
      * users may be old for this long, or for the longest election timeout if that is longer. */
     OLD_USERS_US = 1500000,
+    /* On a full disk, writes wait this long for a healthier voter that cannot lead yet. */
+    SUCCESSOR_US = 2000000,
     CONTACT_US = 500000, /* an answer of a voter that is older than this says nothing */
 };
 
@@ -57,6 +59,11 @@ enum health_level health_level_of_shard(const struct health *health, uint32_t sh
 {
     ASSERT(shard < health->subjects.replicas->shard_count);
     return health->shards[shard].level.reported;
+}
+
+bool health_awaits_successor(const struct health *health, uint32_t shard)
+{
+    return health->shards[shard].level.awaits_successor;
 }
 
 enum health_level health_level_of_node(const struct health *health)
@@ -147,6 +154,22 @@ static bool are_healthier_voters_a_quorum(const struct health *health, const str
     return healthier > voters / 2;
 }
 
+/* A voter may be unable to lead for a moment, for instance after a split or an election. */
+static void update_wait_for_successor(struct health *health, struct shard *shard)
+{
+    struct shard_level *level = &health->shards[shard_id(shard)].level;
+    struct raft_peer_status peers[RAFT_MEMBERS_MAX];
+    level->awaits_successor = health->space_level != HEALTH_OK;
+    if (!level->awaits_successor || shard_leader(shard) != health_node_id(health)) {
+        level->wait_end_us = health->now_us + SUCCESSOR_US;
+        return;
+    }
+    bool has_healthier = false;
+    for (size_t i = shard_peers(shard, peers); i > 0; i--)
+        has_healthier |= peers[i - 1].is_voter && peers[i - 1].health_level < health->space_level;
+    level->awaits_successor = has_healthier && health->now_us < level->wait_end_us;
+}
+
 /* True if the leader should step down without a successor. A leader that is cut off cannot complete
  * the log of a successor. If its disk is stalled, it steps down only if the others commit entries
  * without it. Otherwise their disks may be stalled as well, and this node can still serve reads. */
@@ -192,6 +215,7 @@ void level_step(struct health *health)
     enum health_level worst = HEALTH_OK;
     for (uint32_t id = 0; id < health->subjects.replicas->shard_count; id++) {
         update_shard(health, id);
+        update_wait_for_successor(health, replicas_get(health->subjects.replicas, id));
         /* Otherwise each split would make all nodes sick for a moment. */
         if (!shard_awaits_first_rows(replicas_get(health->subjects.replicas, id)))
             worst = worse_of(worst, health_level_of_shard(health, id));
