@@ -298,6 +298,7 @@ def test_a_rotation_under_load_ends_with_only_the_new_keys(tmp_path):
     path = tmp_path / "key"
     path.write_text(KEY)
     with Server(encryption_key_file=path, **BUSY) as server, server.client() as client:
+        same(client("SET", "incompressible", os.urandom(2000 * 2000)), b"OK")
         fill(server, 2000)
         writers = Writers(server, range(2), seconds=2)
         path.write_text("nonsense")

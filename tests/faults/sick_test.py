@@ -4,6 +4,7 @@ With --soak, more cases run, and every channel is cut in every direction.
 """
 
 import binascii
+import concurrent.futures
 import errno
 import os
 import shutil
@@ -80,27 +81,50 @@ def test_a_node_with_a_full_disk_gives_its_shards_away_and_gets_them_back_when_i
         wait_for(lambda: sick in (cluster.leaders(4) or []), PATIENCE, "a shard to come back")
 
 
-def test_writes_on_a_full_disk_wait_a_while_for_a_voter_that_can_take_the_shard():
+@pytest.mark.parametrize("shards", [1, 4])
+def test_writes_on_a_full_disk_wait_a_while_for_a_voter_that_can_take_the_shard(shards):
     """The leader remembers the killed node as healthy."""
-    with Cluster(3, has_links=True) as cluster:
+    def make_successor_full():
+        set_full(cluster, leader, False)
+        set_full(cluster, successor, True)
+        wait_for(lambda: all(
+            fields(cluster, leader, "raft", f"shard{shard}_peer{successor}").get("sick", "none")
+            != "none" for shard in range(shards)), PATIENCE, "the reports")
+
+    def write(number, commands):
+        with cluster.client(number, timeout=PATIENCE) as client:
+            return client.pipeline(*commands)[-1]
+
+    def do_waiting_writes_succeed():
+        """On a slow machine, the wait may end before the successor is ready."""
+        make_successor_full()
+        set_full(cluster, leader, True)
+        replies = [pool.submit(write, number, commands)
+                   for number in (leader, successor) for commands in writes]
+        time.sleep(0.2)
+        waited = not any(reply.done() for reply in replies)
+        set_full(cluster, successor, False)
+        errors = [reply.result() for reply in replies if isinstance(reply.result(), Error)]
+        assert all(b"MISCONF" in error for error in errors), errors
+        successes.append(len(replies) - len(errors))
+        return waited and not errors
+    writes = [[("INCR", "a")], [("MULTI",), ("INCR", "b"), ("INCR", "a"), ("EXEC",)],
+              [("EVAL", "redis.call('incr', KEYS[1]) return redis.call('incr', KEYS[2])", 2, "c",
+                "a")]]
+    successes = []
+    with Cluster(3, has_links=True, shards=shards) as cluster, \
+            concurrent.futures.ThreadPoolExecutor(2 * len(writes)) as pool:
         leader = cluster.leader()
         successor, killed = cluster.followers(leader)
-        set_full(cluster, successor, True)
-        wait_for(lambda: fields(cluster, leader, "raft", f"shard0_peer{successor}")["sick"]
-                 != "none", PATIENCE, "the report")
         cluster.kill(killed)
+        make_successor_full()
         time.sleep(2)  # Until then, the leader would try to transfer its shard to the killed node.
-        with cluster.client(leader, timeout=PATIENCE) as client:
-            begin = time.monotonic()
-            set_full(cluster, leader, True)
-            is_error(client("SET", "k", "v"), b"MISCONF")
-            assert time.monotonic() - begin > 1.5
-            set_full(cluster, leader, False)
-            begin = time.monotonic()
-            set_full(cluster, leader, True)
-            client.send("SET", "k", "v")
-            set_full(cluster, successor, False)
-            assert client.read() == b"OK" or time.monotonic() - begin > 1.5
+        begin = time.monotonic()
+        set_full(cluster, leader, True)
+        is_error(ask(cluster, leader, "INCR", "a"), b"MISCONF")
+        assert time.monotonic() - begin > 1.5
+        wait_for(do_waiting_writes_succeed, 60, "writes that wait for the successor")
+        same(int(ask(cluster, leader, "GET", "a")), sum(successes))
 
 
 def test_if_all_nodes_are_sick_one_of_them_keeps_leading_and_errors_name_it():

@@ -80,8 +80,8 @@ class PowerDisk:
 
 def folder_for(size):
     """In memory where there is room: what a sync of the ext4 waits for need not be a real disk."""
-    memory = "/dev/shm"
-    if not os.path.isdir(memory):
+    memory = os.environ.get("QUOIN_TEST_MEMORY")  # pytest deletes it, also after an interruption.
+    if memory is None:
         return None
     found = os.statvfs(memory)
     return memory if found.f_bavail * found.f_frsize > 2 * size else None
