@@ -4,6 +4,7 @@ itself. The field data_size of INFO shows the pieces."""
 import base64
 import concurrent.futures
 import threading
+import uuid
 
 import pytest
 
@@ -242,6 +243,47 @@ def test_near_maxdata_readers_get_no_error_from_writers_and_transactions(size):
                 is_over.set()
         for reader in readers:
             reader.result()
+
+
+@pytest.mark.parametrize("new", [BODY[:MIB + 1], None], ids=["replaced", "deleted"])
+@pytest.mark.parametrize("is_part", [False, True], ids=["object", "part"])
+def test_near_maxdata_a_copy_begins_again_if_its_source_changes(is_part, new):
+    def copy():
+        with server.s3() as own:
+            target, headers = Bucket(own, "files"), {"x-amz-copy-source": "files/key"}
+            if not is_part:
+                return target.put("copy", headers=headers, invocation=str(uuid.uuid4()))
+            upload = target.begin_upload("copy")
+            upload.put(1, b"", headers)
+            return upload.complete()
+
+    def reads():
+        return server.info("commandstats").get("cmdstat_s3|readpiece")
+
+    def has_begun_again():
+        bucket("DELETE", "copy")
+        bucket("DELETE", "key")
+        wait_for_size(server, len(filler))
+        bucket.put("key", old)
+        before, copying = reads(), pool.submit(copy)
+        wait_for(lambda: reads() != before, what="the copy")
+        if new:
+            bucket.put("key", new)
+        else:
+            bucket("DELETE", "key")
+        if copying.exception():
+            same((copying.exception().code, new), ("NoSuchKey", None))
+            return True
+        copied = bucket.get("copy")
+        assert copied in (old, new)
+        return copied == new
+    filler, old = content("filler", 113 * MIB), content("old", 6 * MIB)
+    with S3Server(shards=2, maxdata="128mb") as server, server.s3() as s3, \
+            concurrent.futures.ThreadPoolExecutor() as pool:
+        bucket = s3.create("files")
+        bucket.put("filler", filler)
+        wait_for(has_begun_again, 120, "a copy that its source has overtaken")
+        wait_for_size(server, len(filler) + 2 * len(new or b""))
 
 
 def test_near_maxdata_the_sweep_deletes_the_rest_of_a_large_former_object():

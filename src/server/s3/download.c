@@ -11,7 +11,6 @@ struct download {
     uint64_t size;            /* of the body of the response */
     struct buf current, next; /* The bytes end at source.at. */
     size_t sent;              /* of `current` */
-    int restarts;
 };
 
 static bool is_head(const struct exchange *x)
@@ -132,18 +131,13 @@ static void shed_buffers(struct download *download)
     buf_free(&download->next);
 }
 
-/* When room is scarce, a former object loses its pieces at once. A client that has received nothing
- * of it can still get the new one. */
+/* A client that has received nothing of the former object can still get the new one. */
 static void begin_again_if_replaced(struct exchange *x, struct download *download)
 {
-    enum { RESTARTS_MAX = 8 };
-    if (x->has_command || x->is_streamed || !exchange_has_failed(x) ||
-        strstr((const char *)x->error.data, S3_PIECE_IS_GONE) == NULL ||
-        download->restarts++ == RESTARTS_MAX)
+    if (x->is_streamed || !source_forgive_replacement(x))
         return;
     source_free(&download->source);
     download->source = (struct source){0};
-    buf_clear(&x->error);
     buf_clear(&x->headers);
     x->status = 200;
     (void)read_object(x, NULL);

@@ -66,7 +66,8 @@ struct exchange {
 
     struct transfer transfer;
     const struct flow_functions *flow_functions;
-    void *flow;       /* NULL: there is none */
+    void *flow;        /* NULL: there is none */
+    int restart_count; /* of source_forgive_replacement */
     bool is_blocked;  /* The connection has returned HTTP_FLOW_WAITS, and has not notified since. */
     bool is_streamed; /* The response has begun with exchange_begin_stream. */
 

@@ -97,3 +97,14 @@ bool source_take_reply(struct source *source, struct bytes reply, struct bytes *
     source->at += bytes->size;
     return true;
 }
+
+bool source_forgive_replacement(struct exchange *x)
+{
+    enum { RESTARTS_MAX = 8 };
+    if (x->has_command || !exchange_has_failed(x) || x->restart_count == RESTARTS_MAX ||
+        strstr((const char *)x->error.data, S3_PIECE_IS_GONE) == NULL)
+        return false;
+    x->restart_count++;
+    buf_clear(&x->error);
+    return true;
+}

@@ -31,3 +31,8 @@ void source_request(struct source *source, struct exchange *x, reply_fn *handle_
 
 /* Sets the bytes of that reply, or none if `at` has changed since. */
 MUST_USE bool source_take_reply(struct source *source, struct bytes reply, struct bytes *bytes);
+
+/* When room is scarce, a former object loses its pieces at once. If the exchange has failed for
+ * this reason and has no command, this clears the error and returns true, a few times at most. The
+ * caller then opens the source again. */
+bool source_forgive_replacement(struct exchange *x);

@@ -355,6 +355,21 @@ static void discard_unused_pieces(struct upload *upload)
     (void)exchange_send_command(upload->x, NULL);
 }
 
+static void clear_upload(struct upload *upload)
+{
+    source_free(&upload->source);
+    buf_free(&upload->headers);
+    buf_free(&upload->tags);
+    buf_free(&upload->source_name);
+    buf_free(&upload->copy_request);
+    buf_free(&upload->filling);
+    buf_free(&upload->overflow);
+    buf_free(&upload->piece);
+    *upload = (struct upload){.x = upload->x};
+}
+
+static bool begin_upload(struct upload *upload);
+
 static bool advance(struct exchange *x)
 {
     struct upload *upload = x->flow;
@@ -373,6 +388,10 @@ static bool advance(struct exchange *x)
         return false;
     transfer_release_permit(&x->transfer);
     discard_unused_pieces(upload);
+    if (is_copy(upload) && source_forgive_replacement(x)) {
+        clear_upload(upload);
+        (void)begin_upload(upload);
+    }
     return !x->has_command;
 }
 
@@ -381,14 +400,7 @@ static void free_upload(void *flow)
     struct upload *upload = flow;
     if (upload->is_digesting)
         worker_take_job(upload->x->port->worker, &upload->digest_job);
-    source_free(&upload->source);
-    buf_free(&upload->headers);
-    buf_free(&upload->tags);
-    buf_free(&upload->source_name);
-    buf_free(&upload->copy_request);
-    buf_free(&upload->filling);
-    buf_free(&upload->overflow);
-    buf_free(&upload->piece);
+    clear_upload(upload);
     mem_free(upload);
 }
 
@@ -576,12 +588,9 @@ static bool read_head(struct upload *upload)
 
 /* Before a body is accepted, a command checks the permission, the bucket and the disk. It must not
  * check the conditions, because a retry would fail against its own first attempt. */
-bool s3_begin_upload(struct exchange *x)
+static bool begin_upload(struct upload *upload)
 {
-    static const struct flow_functions functions = {advance, free_upload};
-    struct upload *upload = mem_zero(sizeof(*upload));
-    upload->x = x;
-    exchange_begin_flow(x, &functions, upload);
+    struct exchange *x = upload->x;
     if (!read_head(upload))
         return false;
     bool is_small = !x->request.http->is_streamed && x->request.http->body.size <= S3_INLINE_MAX;
@@ -594,4 +603,13 @@ bool s3_begin_upload(struct exchange *x)
     exchange_begin_command(x, "checkwrite", x->request.name, COMMAND_PLAIN);
     exchange_add_upload_id(x, exchange_parameter(x, "uploadId"));
     return exchange_send_command(x, end_check);
+}
+
+bool s3_begin_upload(struct exchange *x)
+{
+    static const struct flow_functions functions = {advance, free_upload};
+    struct upload *upload = mem_zero(sizeof(*upload));
+    upload->x = x;
+    exchange_begin_flow(x, &functions, upload);
+    return begin_upload(upload);
 }
