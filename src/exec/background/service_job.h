@@ -64,6 +64,12 @@ struct definitions service_applied_definitions(const struct exec *exec,
 
 /* Returns the job that was added first, or NULL. */
 struct service_job *service_job_first(const struct exec *exec);
+
+static inline bool service_job_is_due(const struct service_job *job, uint64_t now_us)
+{
+    return job->state != SERVICE_JOB_IDLE || now_us >= job->due_us;
+}
+
 /* Ends the step of the job if it is complete. Returns the request of the next step, or NULL. */
 struct request *service_job_continue(struct service_job *job, struct exec *exec);
 void service_job_free_all(struct exec *exec); /* after the tasks of exec */

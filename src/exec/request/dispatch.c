@@ -487,7 +487,8 @@ void dispatch_overdue_expiries(struct exec *exec)
 void dispatch_service_jobs(struct exec *exec)
 {
     for (struct service_job *job = service_job_first(exec); job != NULL; job = job->next) {
-        while (run_own_request(exec, service_job_continue(job, exec)))
+        while (service_job_is_due(job, exec->now.boot_us) &&
+               run_own_request(exec, service_job_continue(job, exec)))
             continue;
     }
 }
