@@ -174,6 +174,7 @@ static struct call_limits call_limits_of(const struct config *config)
 {
     return (struct call_limits){.string_size_max = config->proto_max_bulk_len,
                                 .dumps_for_valkey = config->rdb_format == CONFIG_RDB_VALKEY,
+                                .service_token_ttl_ms = (uint64_t)config->aws_once_ttl_s * 1000,
                                 DATA_SETTINGS(SETTING_VALUE)};
 }
 
@@ -209,7 +210,6 @@ struct exec_limits limits_for_exec(const struct limits *limits, uint64_t long_wo
         .busy_threshold_us =
             (uint64_t)(busy_ms < INT64_MAX / 1000 ? busy_ms : INT64_MAX / 1000) * 1000,
         .token_ttl_ms = (uint64_t)limits->config->once_ttl_s * 1000,
-        .service_token_ttl_ms = (uint64_t)limits->config->aws_once_ttl_s * 1000,
         .tokens_max = (uint64_t)limits->config->once_max,
         .is_cluster = limits->config->cluster_enabled,
         .reads_need_quorum = !limits->config->read_lease,

@@ -204,7 +204,7 @@ static void execute(struct exec_box *box, const struct aws_call *call, struct bu
 /* Does what server/aws/client.c does. */
 static int serve(struct exec_box *box, const char *action, struct bytes body, struct buf *out)
 {
-    struct buf target = {0}, earlier = {0}, reply = {0}, error = {0};
+    struct buf target = {0}, correction = {0}, reply = {0}, error = {0};
     buf_printf(&target, "%s.%s", dynamo_aws_service.target_prefix, action);
     const struct http_header header = {BYTES_LITERAL("X-Amz-Target"), buf_bytes(&target)};
     const struct http_request request = {
@@ -215,15 +215,15 @@ static int serve(struct exec_box *box, const char *action, struct bytes body, st
     for (int attempts = 0; attempts == 0 || additions.correction.size > 0; attempts++) {
         ASSERT(attempts < 2);
         aws_call_clear(&call);
-        earlier = reply;
-        reply = (struct buf){0};
+        buf_clear(&reply);
         if (dynamo_aws_service.decode(&call, &request, &additions, &document, &error))
             execute(box, &call, &reply);
         else
             reply_error(&(struct reply){.out = &reply, .protocol = 3}, "%.*s", (int)error.size,
                         (const char *)error.data);
-        buf_free(&earlier);
-        additions.correction = dynamo_aws_service.find_correction(buf_bytes(&reply));
+        buf_clear(&correction);
+        dynamo_aws_service.find_correction(&call, box->exec, buf_bytes(&reply), &correction);
+        additions.correction = buf_bytes(&correction);
     }
     size_t begin = out->size;
     int status = encode(&request, call.action, buf_bytes(&reply), out);
@@ -232,6 +232,7 @@ static int serve(struct exec_box *box, const char *action, struct bytes body, st
     aws_call_free(&call);
     aws_document_free(&document);
     buf_free(&target);
+    buf_free(&correction);
     buf_free(&error);
     buf_free(&reply);
     return status;

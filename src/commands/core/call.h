@@ -124,6 +124,7 @@ struct call_limits {
     bool dumps_for_valkey;    /* rdb-format */
     /* The budget of a request in bytes; 0: no limit. It follows from maxmemory and the data. */
     uint64_t request_memory_max;
+    uint64_t service_token_ttl_ms; /* aws-once-ttl */
     DATA_SETTINGS(SETTING_FIELD)
 };
 

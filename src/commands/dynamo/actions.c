@@ -193,8 +193,8 @@ static void run_action(struct call *c)
         response_open(&r.out, NULL, '{');
         is_complete = action->function(&r);
     }
-    if (!is_complete && action->writes && r.may_have_lost_table && !c->is_aborted)
-        request_route_to_next_shard(&r);
+    if (!is_complete && action->writes && !c->is_aborted)
+        (void)request_check_search(&r);
     if (!c->has_failed && is_complete) {
         response_close(&r.out, '}');
         reply_bulk(&c->reply, buf_bytes(&r.out));

@@ -12,8 +12,9 @@
 #include "commands/dynamo/request.h"
 #include "commands/dynamo/shape.h"
 
-/* The error of request_check_route. Its message is the right slot. */
+/* The error of request_check_route. Its message is the right slot, or DYNAMO_SEARCH. */
 #define DYNAMO_WRONG_ROUTE "WrongRouteException"
+#define DYNAMO_SEARCH      "search"
 
 enum { DYNAMO_BODY_MAX = 16 << 20 };
 

@@ -3,6 +3,7 @@
 #include "base/codec/slot.h"
 #include "base/util/mem.h"
 #include "commands/dynamo/actions.h"
+#include "commands/dynamo/predecessors.h"
 #include "commands/dynamo/shape.h"
 #include "commands/service/indexes.h"
 #include "commands/service/operation.h"
@@ -36,23 +37,23 @@ bool request_fail_damaged(struct dynamo_request *r, const char *what)
     return dynamo_fail(&r->failure, "InternalServerError", "%s is damaged", what);
 }
 
+bool request_check_search(struct dynamo_request *r)
+{
+    if (!r->may_have_lost_table || r->route.size == 0 || table_key_is_note(r->route, NOTE_TOKEN) ||
+        table_key_is_note(r->route, NOTE_SEARCHED) ||
+        (service_first_slot(r->c) == 0 && service_last_slot(r->c) == SLOT_COUNT - 1))
+        return true;
+    r->has_details = false;
+    return dynamo_fail(&r->failure, DYNAMO_WRONG_ROUTE, DYNAMO_SEARCH);
+}
+
 bool request_check_route(struct dynamo_request *r, struct bytes key)
 {
     ASSERT(!r->has_read_items);
-    return r->route.size == 0 || table_key_is_note(r->route, NOTE_TOKEN) ||
-           table_slot_of_key(r->route) == table_slot_of_key(key) ||
-           dynamo_fail(&r->failure, DYNAMO_WRONG_ROUTE, "%u", table_slot_of_key(key));
-}
-
-void request_route_to_next_shard(struct dynamo_request *r)
-{
-    uint16_t slot = table_slot_of_key(r->route), last = service_last_slot(r->c);
-    /* If the slot rules do not spread the tables, the route does not choose the shard. */
-    if (table_key_is_note(r->route, NOTE_ROUTE) && slot >= service_first_slot(r->c) &&
-        slot <= last && last < SLOT_COUNT - 1) {
-        r->has_details = false;
-        (void)dynamo_fail(&r->failure, DYNAMO_WRONG_ROUTE, "%u", last + 1u);
-    }
+    return request_check_search(r) &&
+           (r->route.size == 0 || table_key_is_note(r->route, NOTE_TOKEN) ||
+            table_slot_of_key(r->route) == table_slot_of_key(key) ||
+            dynamo_fail(&r->failure, DYNAMO_WRONG_ROUTE, "%u", table_slot_of_key(key)));
 }
 
 /* ---- tables ---- */
@@ -113,7 +114,7 @@ struct used_table *request_table_of_items(struct dynamo_request *r, struct bytes
     if (!request_check_permission(r, name, flags))
         return NULL;
     struct used_table *used = request_look_up_table(r, name);
-    r->may_have_lost_table |= used == NULL;
+    r->may_have_lost_table |= used == NULL || predecessor_may_have_tokens(r->c, &used->table);
     if (used == NULL)
         (void)dynamo_fail(&r->failure, DYNAMO_NOT_FOUND, "Requested resource not found");
     return used;

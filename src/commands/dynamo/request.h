@@ -32,7 +32,7 @@ struct dynamo_request {
     struct buf out;
     bool has_details;              /* It has done so. */
     bool has_read_items;           /* A failure depends on items, so a retry must get it again. */
-    bool may_have_lost_table;      /* A table is missing, or has other keys than the request. */
+    bool may_have_lost_table;      /* It may be a retry for a table that was deleted since. */
     bool is_large_read;            /* dynamo_get_items has begun one. */
     struct dynamo_failure failure; /* code NULL: none */
 };
@@ -53,10 +53,10 @@ bool request_fail_damaged(struct dynamo_request *r, const char *what);
  */
 MUST_USE bool request_check_route(struct dynamo_request *r, struct bytes key);
 
-/* For a write that has failed with may_have_lost_table. It may be the retry of a write on a table
- * that was deleted since. If its route has no key of an item, its token may be in any shard. So
- * this replaces the failure by DYNAMO_WRONG_ROUTE with the first slot of the next shard, if any. */
-void request_route_to_next_shard(struct dynamo_request *r);
+/* With may_have_lost_table, the token of a write may be in any shard. So this fails with
+ * DYNAMO_SEARCH, in place of an earlier failure, unless the route shows that there is no need. It
+ * is a part of request_check_route. */
+bool request_check_search(struct dynamo_request *r);
 
 /* ---- tables ---- */
 

@@ -20,11 +20,6 @@ void route_append_token(struct buf *out, struct bytes token)
     table_append_note(out, NOTE_TOKEN, crc16(token), token);
 }
 
-void route_append_slot(struct buf *out, uint16_t slot)
-{
-    table_append_note(out, NOTE_ROUTE, slot, (struct bytes){0});
-}
-
 static bool find_table(struct router *router, struct bytes name)
 {
     uint32_t id = definitions_find_table_id(router->definitions, shape_strip_table_arn(name));
@@ -130,7 +125,7 @@ static bool route_partition(struct router *router, const struct expressions *exp
             continue;
         struct buf term = {0};
         term_append_partition(&term, conditions[i].operands[0]);
-        route_append_slot(router->out, get_be16(term.data));
+        table_append_note(router->out, NOTE_ROUTE, get_be16(term.data), (struct bytes){0});
         buf_free(&term);
         return true;
     }
@@ -183,5 +178,15 @@ void route_append(struct buf *out, const struct dynamo_action *action,
     if (find_route(&router, action))
         return;
     out->size = begin;
-    route_append_slot(out, 0);
+    table_append_note(out, NOTE_SEARCH, 0, (struct bytes){0});
+}
+
+bool route_is_certain(struct bytes route, const struct definitions *definitions)
+{
+    struct dynamo_table table;
+    uint32_t id = table_id_of_key(route);
+    if (id == 0)
+        return !table_key_is_note(route, NOTE_SEARCH);
+    return table_decode(&table, definitions_find_by_id(definitions, DEFINITION_TABLE, id)) &&
+           !table.has_predecessor;
 }

@@ -1,5 +1,9 @@
 /* The *route* of a request is the key in whose shard it starts. With the key of its item, a request
- * needs no other shard. Any other route gives the same result, but may need a transaction. */
+ * needs no other shard. Any other route gives the same result, but may need a transaction.
+ *
+ * The token of a write is stored in the shard of its route. If the table of a retry is gone or was
+ * replaced, this shard is not known any more. Then the port sends the write to each shard in turn,
+ * by routes of the kind NOTE_SEARCH, and at last by one of the kind NOTE_SEARCHED. */
 #pragma once
 
 #include "commands/dynamo/actions.h"
@@ -18,4 +22,5 @@ void route_append(struct buf *out, const struct dynamo_action *action,
  * the same token and other items finds it. */
 void route_append_token(struct buf *out, struct bytes token);
 
-void route_append_slot(struct buf *out, uint16_t slot); /* a route that is no key of an item */
+/* Returns false if the definitions show that a write with this route may need a search. */
+bool route_is_certain(struct bytes route, const struct definitions *definitions);

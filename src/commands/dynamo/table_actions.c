@@ -6,6 +6,7 @@
 #include "commands/dynamo/actions.h"
 #include "commands/dynamo/description.h"
 #include "commands/dynamo/operations.h"
+#include "commands/dynamo/predecessors.h"
 #include "commands/dynamo/response.h"
 #include "commands/dynamo/schema.h"
 #include "commands/dynamo/shape.h"
@@ -85,6 +86,7 @@ static void define_new_table(const struct schema *schema, struct bytes tags)
     struct buf changes = {0};
     uint8_t id[sizeof(uint32_t)];
     put_be32(id, table_id(schema->table));
+    predecessors_note_creation(schema->r->c, schema->table, &changes);
     schema_put_changes(schema, &changes);
     changes_put(&changes, definition_of_name(schema->table->name), bytes_of(id, sizeof(id)));
     changes_put(&changes, definition_of_id(DEFINITION_TAGS, table_id(schema->table)), tags);
@@ -333,6 +335,7 @@ bool dynamo_delete_table(struct dynamo_request *r)
     changes_put_table(&changes, table);
     stream_put_changes(r, table, &changes);
     put_table_count(&changes, count_tables(r) - 1);
+    predecessors_note_deletion(r->c, table, &changes);
     changes_put(&changes, definition_of_name(table->name), (struct bytes){0});
     changes_put(&changes, definition_of_id(DEFINITION_TAGS, table_id(table)), (struct bytes){0});
     service_define(r->c, &changes);

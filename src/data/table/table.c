@@ -8,6 +8,7 @@ enum {
     FLAG_HAS_CLASS = 1 << 2,
     FLAG_INFREQUENT_ACCESS = 1 << 3,
     FLAG_DELETED = 1 << 4,
+    FLAG_HAS_PREDECESSOR = 1 << 5,
 };
 
 enum { INDEX_FLAG_FILLING = 1 << 0, INDEX_FLAG_HAS_CHANGES = 1 << 1 };
@@ -54,7 +55,8 @@ void table_encode(const struct dynamo_table *table, struct buf *out)
                           (table->is_protected ? FLAG_PROTECTED : 0) |
                           (table->has_class ? FLAG_HAS_CLASS : 0) |
                           (table->is_infrequent_access ? FLAG_INFREQUENT_ACCESS : 0) |
-                          (table->is_deleted ? FLAG_DELETED : 0)));
+                          (table->is_deleted ? FLAG_DELETED : 0) |
+                          (table->has_predecessor ? FLAG_HAS_PREDECESSOR : 0)));
     put_u8(out, (uint8_t)table->stream_view);
     put_u64(out, (uint64_t)table->stream_since_ms);
     for (size_t i = 0; i < table->index_count; i++)
@@ -117,6 +119,7 @@ bool table_decode(struct dynamo_table *table, struct bytes data)
     table->has_class = (flags & FLAG_HAS_CLASS) != 0;
     table->is_infrequent_access = (flags & FLAG_INFREQUENT_ACCESS) != 0;
     table->is_deleted = (flags & FLAG_DELETED) != 0;
+    table->has_predecessor = (flags & FLAG_HAS_PREDECESSOR) != 0;
     table->stream_view = (enum stream_view)view;
     table->stream_since_ms = (int64_t)read_u64(&fields);
     size_t count = 0;

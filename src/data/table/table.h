@@ -61,6 +61,7 @@ struct dynamo_table {
     bool is_on_demand;
     bool is_protected, has_class, is_infrequent_access;
     bool is_deleted; /* It has lost its name and all further indexes, but may still have items. */
+    bool has_predecessor; /* commands/dynamo/predecessors.h */
     enum stream_view stream_view;
     int64_t stream_since_ms; /* the id of its last stream; 0: it has never had one */
     size_t index_count;
@@ -113,12 +114,13 @@ size_t table_projected_size(const struct dynamo_table *table, const struct table
 /* ---- the definitions of the service ---- */
 
 enum definition_kind {
-    DEFINITION_NAME = 'n',    /* by the name of a table: its id, as be32 */
-    DEFINITION_TABLE = 't',   /* by its id: the result of table_encode */
-    DEFINITION_TAGS = 'g',    /* by its id: an item with a string for each tag */
-    DEFINITION_STREAM = 's',  /* streams.h */
-    DEFINITION_LAST_ID = 'i', /* by the id 0: the highest id that was used, as be32 */
-    DEFINITION_COUNT = 'c',   /* by the id 0: the number of tables that have a name, as be32 */
+    DEFINITION_NAME = 'n',      /* by the name of a table: its id, as be32 */
+    DEFINITION_TABLE = 't',     /* by its id: the result of table_encode */
+    DEFINITION_TAGS = 'g',      /* by its id: an item with a string for each tag */
+    DEFINITION_STREAM = 's',    /* streams.h */
+    DEFINITION_LAST_ID = 'i',   /* by the id 0: the highest id that was used, as be32 */
+    DEFINITION_COUNT = 'c',     /* by the id 0: the number of tables that have a name, as be32 */
+    DEFINITION_DELETIONS = 'd', /* by a hash of names: commands/dynamo/predecessors.h */
 };
 
 struct definition_name {

@@ -53,9 +53,11 @@ uint16_t table_slot_of_key(struct bytes key); /* Accepts any bytes. */
 
 /* The keys that are no items. */
 enum table_note {
-    NOTE_ROUTE = 'o',  /* never exists: it leads a request to a slot */
-    NOTE_RANGE = 'r',  /* never exists: it leads the read of an index to a slot */
-    NOTE_TOKEN = 'k',  /* by a ClientRequestToken: the digest of its transaction */
+    NOTE_ROUTE = 'o',    /* never exists: it leads a request to a slot */
+    NOTE_SEARCH = 'f',   /* the same for a write that only looks for its token there */
+    NOTE_SEARCHED = 'n', /* the same for a write whose token is in no other shard */
+    NOTE_RANGE = 'r',    /* never exists: it leads the read of an index to a slot */
+    NOTE_TOKEN = 'k',    /* by a ClientRequestToken: the digest of its transaction */
     NOTE_CURSOR = 'c', /* by the id of a table: how far an index is filled, or the table deleted */
     NOTE_RECORD = 'e', /* a record of a stream (streams.h) */
     NOTE_SIZES = 's',  /* by the id of a table: the last count of each of its indexes */

@@ -227,8 +227,8 @@ static bool must_store_reply(const struct request *request, const struct call *c
 static int64_t end_of_token_ms(const struct exec_shard *es, const struct request *request)
 {
     const struct exec_limits *limits = &es->exec->limits;
-    uint64_t ttl_ms =
-        command_is_service(request->command) ? limits->service_token_ttl_ms : limits->token_ttl_ms;
+    uint64_t ttl_ms = command_is_service(request->command) ? limits->commands.service_token_ttl_ms
+                                                           : limits->token_ttl_ms;
     return (int64_t)(es->now_us / 1000 + (NODE_MUTANT(tokens_expire_early) ? 1000 : ttl_ms));
 }
 

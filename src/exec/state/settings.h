@@ -68,9 +68,8 @@ struct exec_limits {
     uint64_t outcome_wait_us;
     /* When a script runs for longer, other requests for its shard get BUSY. 0: never. */
     uint64_t busy_threshold_us;
-    uint64_t token_ttl_ms;         /* how long the tokens of ONCE are stored */
-    uint64_t service_token_ttl_ms; /* the same for the actions of services */
-    uint64_t tokens_max;           /* maximum number of tokens in a shard */
+    uint64_t token_ttl_ms;  /* how long the tokens of ONCE are stored */
+    uint64_t tokens_max;    /* maximum number of tokens in a shard */
     bool is_cluster;        /* True with `cluster-enabled yes`: scripts with the flag no-cluster are
                                refused. */
     bool reads_need_quorum; /* True with `read-lease no`: each read waits for a heartbeat round. */

@@ -12,7 +12,7 @@
 #include "server/server.h"
 #include "server/session/session.h"
 
-enum { SENDER_MAX = 128, CORRECTIONS_MAX = 3, SLOW_REQUEST_US = 2 * 1000 * 1000 };
+enum { SENDER_MAX = 128, CORRECTIONS_MAX = 5, SLOW_REQUEST_US = 2 * 1000 * 1000 };
 
 static const struct aws_service *service_of(const struct aws_client *client)
 {
@@ -104,11 +104,11 @@ static void handle_reply(void *owner, struct bytes reply)
         service->exchanges->handle_reply(client->exchange, reply);
         return;
     }
+    const struct exec *exec = server_sessions(client->aws->server)->exec;
     buf_clear(&client->correction);
     if (service->find_correction != NULL &&
-        client->correction_count++ <
-            CORRECTIONS_MAX + server_sessions(client->aws->server)->exec->shard_count)
-        buf_append(&client->correction, service->find_correction(reply));
+        client->correction_count++ < CORRECTIONS_MAX + exec->shard_count)
+        service->find_correction(&client->call, exec, reply, &client->correction);
     if (client->correction.size == 0)
         respond(client, reply);
     else

@@ -126,10 +126,11 @@ struct aws_service {
                    const struct aws_additions *additions, struct aws_document *document,
                    struct buf *error);
 
-    /* Returns a part of the reply if it is an error that asks for another varying argument. The
+    /* Appends a correction if the reply is an error that asks for another varying argument. The
      * request is then decoded and executed again, at most a few times more than there are shards.
-     * May be NULL. */
-    struct bytes (*find_correction)(struct bytes reply);
+     * The call is empty if the request was not decoded. May be NULL. */
+    void (*find_correction)(const struct aws_call *call, const struct exec *exec,
+                            struct bytes reply, struct buf *correction);
 
     /* `reply` is in RESP3. It may come from another node, so it may be any bytes (L11). Returns
      * false if it is no valid result of the action; the response is then discarded. */

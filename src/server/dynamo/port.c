@@ -7,7 +7,9 @@
 #include "base/util/number.h"
 #include "commands/dynamo/response.h"
 #include "commands/dynamo/route.h"
+#include "data/table/terms.h"
 #include "exec/background/service_job.h"
+#include "exec/state/state.h"
 #include "server/dynamo/dynamo.h"
 
 #define JSON_TYPE "application/x-amz-json-1.0"
@@ -41,27 +43,15 @@ static bool read_failure(struct bytes reply, struct bytes *name, struct bytes *j
            json->data[0] == '{';
 }
 
-/* Returns the digits of the slot that the command has named, or no bytes. */
-static struct bytes find_correction(struct bytes reply)
-{
-    const struct bytes beginning = BYTES_LITERAL("-DYNAMO " DYNAMO_WRONG_ROUTE " ");
-    if (!bytes_start_with(reply, beginning))
-        return (struct bytes){0};
-    reply = bytes_skip(reply, beginning.size);
-    return bytes_take_until(&reply, '\r');
-}
-
 static void append_route(struct aws_call *call, const struct aws_additions *additions,
                          const struct json_document *document)
 {
-    uint64_t slot;
-    if (number_parse_u64(additions->correction, &slot)) {
-        route_append_slot(&call->text, (uint16_t)slot);
-        return;
-    }
     const struct definitions definitions =
         service_applied_definitions(additions->exec, &dynamo_service);
-    route_append(&call->text, call->action, document, &definitions, additions->invocation);
+    if (additions->correction.size > 0)
+        buf_append(&call->text, additions->correction);
+    else
+        route_append(&call->text, call->action, document, &definitions, additions->invocation);
 }
 
 /* Leaves the route in call->text. */
@@ -139,6 +129,49 @@ static bool decode(struct aws_call *call, const struct http_request *request,
     }
     aws_call_add(call, body);
     return true;
+}
+
+/* ---- corrections of the route ---- */
+
+/* These errors are replied only after the shard has looked for the token. */
+static bool is_write_refused(struct bytes reply)
+{
+    return resp_has_error_code(reply, "MISCONF") || resp_has_error_code(reply, "OOM") ||
+           resp_has_error_code(reply, "NOREPLICAS") || resp_has_error_code(reply, "ONCEFULL");
+}
+
+/* The map is not older than the reply (L14), so no shard is left out. */
+static void continue_search(const struct exec *exec, struct bytes route, struct buf *next)
+{
+    uint32_t slot = 0;
+    if (table_key_is_note(route, NOTE_SEARCH)) {
+        uint32_t shard = slot_map_shard_of_slot(exec->slot_map, table_slot_of_key(route));
+        slot = slot_map_range(exec->slot_map, shard).last + 1u;
+    }
+    table_append_note(next, slot < SLOT_COUNT ? NOTE_SEARCH : NOTE_SEARCHED,
+                      (uint16_t)(slot % SLOT_COUNT), (struct bytes){0});
+}
+
+static void find_correction(const struct aws_call *call, const struct exec *exec,
+                            struct bytes reply, struct buf *next)
+{
+    const struct bytes wrong = BYTES_LITERAL("DYNAMO " DYNAMO_WRONG_ROUTE " "),
+                       error = resp_error_text(reply);
+    if (error.size == 0 || !call->takes_token || call->varying_argument == NULL)
+        return;
+    const struct bytes route = buf_bytes(&call->text);
+    const struct definitions definitions = service_applied_definitions(exec, &dynamo_service);
+    uint64_t slot;
+    if (!bytes_start_with(error, wrong)) {
+        if (is_write_refused(reply) && !route_is_certain(route, &definitions))
+            continue_search(exec, route, next);
+    } else if (number_parse_u64(bytes_skip(error, wrong.size), &slot)) {
+        table_append_note(next,
+                          table_key_is_note(route, NOTE_SEARCHED) ? NOTE_SEARCHED : NOTE_ROUTE,
+                          (uint16_t)slot, (struct bytes){0});
+    } else {
+        continue_search(exec, route, next);
+    }
 }
 
 /* ---- responses ---- */

@@ -156,7 +156,7 @@ static void tokens_of_sqs_have_their_own_lifetime(void **state)
     (void)state;
     struct fixture *f = fixture_new(1);
     f->box.limits.token_ttl_ms = 1000000;
-    f->box.limits.service_token_ttl_ms = 5000;
+    f->box.limits.commands.service_token_ttl_ms = 5000;
     f->box.limits.tokens_max = 10;
     exec_set_limits(f->box.exec, f->box.limits);
     make_dead_letters(f, 0, 0);
