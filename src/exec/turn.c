@@ -80,8 +80,10 @@ void exec_begin_turn(struct exec *exec, struct turn_time now)
     large_requests_begin_turn(&exec->tasks->large_requests);
     large_requests_begin_turn(&exec->tasks->large_reads);
     exec->tasks->service_work = 0;
-    if (exec->shard_count > 1)
+    if (exec->shard_count > 1) {
+        txn_wire_begin_turn(exec->txn_wire, exec->env.long_work_min * TXN_COPIED_BYTES_PER_WORK);
         coordinators_begin_turn(exec->coordinators);
+    }
     EXEC_FOR_EACH_ACTIVE(exec, es) {
         if (!list_is_empty(&es->queue) && admit_should_wake_queue(es))
             schedule_wake_shard_queue(es);

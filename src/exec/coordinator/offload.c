@@ -42,3 +42,13 @@ bool txn_offload(struct txn *txn, void (*run)(void *context), void *context)
     txn->request->result.busy_us += own.took_us;
     return txn_await_answers(txn) && wake == TASK_WOKEN;
 }
+
+bool txn_pause_after_copy(struct txn *txn, size_t *size)
+{
+    if (*size / TXN_COPIED_BYTES_PER_WORK < txn_exec(txn)->env.long_work_min)
+        return true;
+    *size = 0;
+    schedule_turn_now(txn_exec(txn));
+    (void)task_wait_for_next_turn(txn_task(txn), TASK_KEEPS_NOTHING);
+    return txn_await_answers(txn);
+}

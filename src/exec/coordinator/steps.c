@@ -247,11 +247,16 @@ bool txn_execute(struct txn *txn, struct txn_call *calls, size_t count)
         return false;
     if (txn->undeclared != NULL)
         declare_if_needed(txn, calls, count);
+    size_t copied = 0;
     for (size_t i = 0; i < count; i++) {
         const struct txn_call *call = &calls[i];
-        txn_command_append(&txn_use_participant(txn, call->shard)->commands, call->database,
-                           call->flags, call->argv, call->argc);
+        struct buf *commands = &txn_use_participant(txn, call->shard)->commands;
+        size_t before = commands->size;
+        txn_command_append(commands, call->database, call->flags, call->argv, call->argc);
+        copied += commands->size - before;
     }
+    if (!txn_pause_after_copy(txn, &copied))
+        return false;
     if (txn_find_participant(txn, txn->first->id) == NULL)
         (void)txn_use_participant(txn, txn->first->id); /* The decision needs a participant. */
     for (uint32_t i = 0; txn->is_serial && i < txn->count; i++)

@@ -102,6 +102,10 @@ void txn_set_abort_error(struct txn *txn, const char *error);
  * ends meanwhile. Returns false if the attempt has ended. */
 MUST_USE bool txn_offload(struct txn *txn, void (*run)(void *context), void *context);
 
+/* If the caller has copied so many bytes that the loop should take a turn, waits for it, and sets
+ * *size to 0. Returns false if the attempt has ended meanwhile. */
+MUST_USE bool txn_pause_after_copy(struct txn *txn, size_t *size);
+
 /* Blocking needs no function of its own. The rule sends calls with TXN_COMMAND_MAY_BLOCK, which
  * leave waiters, and then calls call_block(c, …) like any command. The coordinator commits the
  * attempt, and blocks the request. The request runs again after TXN_WAKE, at its timeout, after

@@ -12,6 +12,7 @@ struct action_run {
     struct txn *txn;
     struct call *c;
     struct buf answers;
+    size_t copied; /* into `answers` since the last pause */
 };
 
 static struct txn_call make_call(const struct action_run *run, const struct service_action *action,
@@ -62,6 +63,7 @@ static void add_answer(struct action_run *run, const struct operation *query, st
 {
     put_sized(&run->answers, query->encoded);
     put_sized(&run->answers, answer);
+    run->copied += answer.size;
 }
 
 static bool is_operation(const struct operation *operation, const struct service_operation *kind)
@@ -154,7 +156,8 @@ static bool execute_operations(struct action_run *run, const struct command *com
     struct txn_call *calls = (void *)list.data;
     bool is_running = count == 0 || txn_execute(run->txn, calls, list.size / sizeof(*calls));
     for (size_t i = 0; i < count && is_running; calls += operations[i++].call_count)
-        is_running = read_answers(run, &operations[i], calls, is_query);
+        is_running = read_answers(run, &operations[i], calls, is_query) &&
+                     txn_pause_after_copy(run->txn, &run->copied);
     buf_free(&list);
     return is_running;
 }

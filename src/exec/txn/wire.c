@@ -13,7 +13,9 @@ struct txn_wire {
     struct txn_receiver participants, coordinators;
     /* (node:le64 size:le64 message)*, in the order of arrival. The size 0 reports a lost link. */
     struct buf input;
-    struct buf delivered; /* the input that txn_wire_deliver is passing on */
+    struct buf delivered;            /* the input that txn_wire_deliver is passing on */
+    size_t delivered_size;           /* its bytes that the receivers have got */
+    size_t turn_size, turn_size_max; /* of the messages that they have got in this turn */
     struct buf encoded;
 };
 
@@ -21,6 +23,7 @@ struct txn_wire *txn_wire_new(uint64_t *causal_us)
 {
     struct txn_wire *wire = mem_zero(sizeof(*wire));
     wire->causal_us = causal_us;
+    wire->turn_size_max = SIZE_MAX;
     return wire;
 }
 
@@ -178,28 +181,49 @@ static void deliver_message(struct txn_wire *wire, uint64_t node, struct bytes e
         txn_wire_note_malformed(wire, node);
 }
 
+void txn_wire_begin_turn(struct txn_wire *wire, size_t size_max)
+{
+    wire->turn_size = 0;
+    wire->turn_size_max = size_max;
+}
+
+/* Returns false if the next message has to wait for another turn. */
+static bool deliver_next(struct txn_wire *wire)
+{
+    struct fields fields = fields_of(buf_bytes_from(&wire->delivered, wire->delivered_size));
+    uint64_t node = read_u64(&fields);
+    struct bytes encoded = read_bytes(&fields, read_u64(&fields));
+    if (wire->turn_size > 0 && wire->turn_size + encoded.size > wire->turn_size_max)
+        return false;
+    wire->turn_size += encoded.size;
+    wire->delivered_size = wire->delivered.size - fields.rest.size;
+    if (encoded.size > 0) {
+        deliver_message(wire, node, encoded);
+    } else {
+        report_lost_link(&wire->participants, node);
+        report_lost_link(&wire->coordinators, node);
+    }
+    return true;
+}
+
 void txn_wire_deliver(struct txn_wire *wire)
 {
-    ASSERT(wire->delivered.size == 0); /* No receiver calls this function. */
     while (txn_wire_has_input(wire)) {
-        struct buf empty = wire->delivered;
-        wire->delivered = wire->input;
-        wire->input = empty;
-        for (struct fields fields = fields_of(buf_bytes(&wire->delivered)); fields.rest.size > 0;) {
-            uint64_t node = read_u64(&fields);
-            struct bytes encoded = read_bytes(&fields, read_u64(&fields));
-            if (encoded.size > 0) {
-                deliver_message(wire, node, encoded);
-                continue;
-            }
-            report_lost_link(&wire->participants, node);
-            report_lost_link(&wire->coordinators, node);
+        if (wire->delivered.size == 0) {
+            struct buf empty = wire->delivered;
+            wire->delivered = wire->input;
+            wire->input = empty;
         }
-        empty_buffer(&wire->delivered);
+        if (!deliver_next(wire))
+            return;
+        if (wire->delivered_size == wire->delivered.size) {
+            empty_buffer(&wire->delivered);
+            wire->delivered_size = 0;
+        }
     }
 }
 
 bool txn_wire_has_input(const struct txn_wire *wire)
 {
-    return wire->input.size > 0;
+    return wire->input.size > 0 || wire->delivered.size > 0;
 }

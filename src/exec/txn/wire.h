@@ -19,6 +19,8 @@ struct txn_receiver {
 
 struct txn_wire;
 
+enum { TXN_COPIED_BYTES_PER_WORK = 1024 }; /* for the unit of call_expect_work */
+
 /* `causal_us` points to the causal time of the node, which the wire reads and raises. */
 struct txn_wire *txn_wire_new(uint64_t *causal_us);
 void txn_wire_free(struct txn_wire *wire); /* NULL is legal */
@@ -41,9 +43,13 @@ bool txn_wire_send(struct txn_wire *wire, uint64_t node, const struct txn_messag
  * this itself if on_message returns false. */
 void txn_wire_note_malformed(struct txn_wire *wire, uint64_t node);
 
+/* Limits the bytes of the messages that this turn delivers, except for the first one. Each large
+ * message causes several copies, and one node would otherwise make all of them in one turn. */
+void txn_wire_begin_turn(struct txn_wire *wire, size_t size_max);
+
 /* Passes the received messages and the lost links to the receivers, in their order. So receivers
  * run at one known place of the turn, after the clock was read (L9). Includes the messages that
- * this node sends to itself meanwhile. */
+ * this node sends to itself meanwhile. No receiver may call this function. */
 void txn_wire_deliver(struct txn_wire *wire);
 bool txn_wire_has_input(const struct txn_wire *wire);
 
