@@ -335,6 +335,13 @@ def test_users_functions_scripts_settings_and_tokens_are_restored_but_no_pause()
             same(glob.glob(f"{server.data}/archive/*"), [])
 
 
+def test_a_backup_that_reaches_no_node_names_each_of_them(tmp_path):
+    first, *others = ports = [free_port() for _ in range(3)]
+    error = admin("backup", tmp_path / "backup", "-p", first, "--nodes",
+                  ",".join(f"127.0.0.1:{port}" for port in others), code=2).stderr
+    same([port for port in ports if f"127.0.0.1:{port}" not in error], [])
+
+
 def test_a_restored_cluster_begins_a_new_chain_and_no_other_one_does(tmp_path):
     dest = str(tmp_path / "backup")
     with Server(shards=3) as old, Server() as stranger:

@@ -321,10 +321,11 @@ static enum copy_result copy_with_new_cuts(struct copy *copy, bool continues, st
 
 /* Tries the nodes in turn, until none of them has brought the log further. Entries after the first
  * cut do not count, because there are always new ones. Returns COPY_GAP if a node had a gap, and
- * all others had one too or were not available. */
+ * all others had one too or were not available. If none was available, the error has all reasons.
+ */
 static enum copy_result copy_from_any_node(struct copy *copy, bool continues, struct buf *error)
 {
-    struct buf gap = {0};
+    struct buf gap = {0}, reasons = {0};
     enum copy_result result = COPY_AWAY;
     copy->has_partial_log = false;
     for (size_t failures = 0; failures < source_node_count(&copy->source); failures++) {
@@ -335,7 +336,10 @@ static enum copy_result copy_from_any_node(struct copy *copy, bool continues, st
         if (copy->has_partial_log && copy->progress != progress) {
             failures = 0;
             buf_clear(&gap);
+            buf_clear(&reasons);
         }
+        buf_printf(&reasons, "%s%.*s", reasons.size > 0 ? "; " : "", (int)error->size,
+                   (const char *)error->data);
         if (result == COPY_GAP && gap.size == 0)
             buf_append(&gap, buf_bytes(error));
         source_use_next_node(&copy->source);
@@ -344,8 +348,12 @@ static enum copy_result copy_from_any_node(struct copy *copy, bool continues, st
         buf_clear(error);
         buf_append(error, buf_bytes(&gap));
         result = COPY_GAP;
+    } else if (result == COPY_AWAY) {
+        buf_clear(error);
+        buf_append(error, buf_bytes(&reasons));
     }
     buf_free(&gap);
+    buf_free(&reasons);
     return result;
 }
 
