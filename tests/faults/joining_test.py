@@ -87,6 +87,11 @@ def test_a_majority_with_the_leader_leaves_before_it_stops_and_returns_later(mem
         limit.write_text("4\n")
         for number in (3, 4, 5):
             cluster[number].start(wait=False)
+        wait_for_voters(cluster, 1, 2, 3, 4)
+        # Only with a file of its own does node 5 continue to apply, whoever leads.
+        cluster.kill(5)
+        (tmp_path / "higher").write_text("5\n")
+        join(cluster, 5, 1, node_max_file=tmp_path / "higher")
         wait_for(lambda: "numbers up to 4" in cluster[cluster.leader()].log(), SECONDS, "a refusal")
         wait_for_voters(cluster, 1, 2, 3, 4)
         same(cluster.on_leader("MGET", *"abcd"), [b"5", b"6", b"7", b"4"])

@@ -8,6 +8,7 @@ For a user other than root, a user namespace gives the rights. A file for which 
 also has the marker `root`.
 """
 
+import collections
 import functools
 import os
 import subprocess
@@ -24,17 +25,19 @@ from quoin import die_with_parent
 INSIDE = "QUOIN_TEST_INSIDE_NAMESPACES"
 UNSHARE = {"mount": ["--mount"], "net": ["--net"],
            "pid": ["--pid", "--fork", "--kill-child", "--mount-proc"]}
-FILE_SECONDS = 900
+TEST_SECONDS = 900
 
 
 class Outside(pytest.Item):
     """Stands for a test that runs in namespaces. It has none of the fixtures."""
 
-    def __init__(self, *, inside, **arguments):
+    def __init__(self, *, inside, group_size, **arguments):
         super().__init__(**arguments)
         self.position, self.group, self.place = inside.position, inside.group, inside.reportinfo()
         self._nodeid = inside.nodeid
-        self.own_markers = [pytest.mark.timeout(FILE_SECONDS).mark, *inside.own_markers]
+        # The first test of a group waits for all of them, which have their own timeouts inside.
+        timeout = pytest.mark.timeout(TEST_SECONDS * group_size)
+        self.own_markers = [timeout.mark, *inside.own_markers]
 
     def reportinfo(self):
         return self.place
@@ -80,5 +83,7 @@ def run_inside(kinds, names):
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(items):
     if INSIDE not in os.environ:
-        items[:] = [Outside.from_parent(item.parent, name=item.name, inside=item)
+        sizes = collections.Counter(item.group for item in items)
+        items[:] = [Outside.from_parent(item.parent, name=item.name, inside=item,
+                                        group_size=sizes[item.group])
                     if item.get_closest_marker("namespaces") else item for item in items]
