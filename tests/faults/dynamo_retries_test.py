@@ -76,7 +76,7 @@ def test_a_retry_finds_its_token_after_its_table_was_deleted_while_writes_are_re
     numbers = itertools.count()
     with DynamoServer(shards=4) as server, server.dynamo() as dynamo, server.client() as r:
         table, calls = dynamo.create("one", "p:N", "q:N"), writes_to_one("p", "q")
-        dynamo.create("two", "p:N")
+        dynamo.create("two", "p:N").fill({"p": n} for n in range(32))  # for maxdata, in each shard
         answers = [dynamo(action, **members) for action, members in calls]
         table("DeleteTable")
         if new_keys:
