@@ -16,6 +16,7 @@ struct txn_wire {
     struct buf delivered;            /* the input that txn_wire_deliver is passing on */
     size_t delivered_size;           /* its bytes that the receivers have got */
     size_t turn_size, turn_size_max; /* of the messages that they have got in this turn */
+    bool is_delivering;
     struct buf encoded;
 };
 
@@ -208,6 +209,8 @@ static bool deliver_next(struct txn_wire *wire)
 
 void txn_wire_deliver(struct txn_wire *wire)
 {
+    ASSERT(!wire->is_delivering);
+    wire->is_delivering = true;
     while (txn_wire_has_input(wire)) {
         if (wire->delivered.size == 0) {
             struct buf empty = wire->delivered;
@@ -215,12 +218,13 @@ void txn_wire_deliver(struct txn_wire *wire)
             wire->input = empty;
         }
         if (!deliver_next(wire))
-            return;
+            break;
         if (wire->delivered_size == wire->delivered.size) {
             empty_buffer(&wire->delivered);
             wire->delivered_size = 0;
         }
     }
+    wire->is_delivering = false;
 }
 
 bool txn_wire_has_input(const struct txn_wire *wire)
