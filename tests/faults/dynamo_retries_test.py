@@ -1,12 +1,15 @@
 """The retry of a write finds its token, although its table was deleted or replaced."""
 
+import ctypes
 import itertools
+import os
 
 import pytest
 
+from admin import admin_json, url
 from aws import retried
-from dynamo import DynamoCluster, DynamoError, DynamoServer, expressions, item
-from quoin import same, wait_for
+from dynamo import DynamoCluster, DynamoError, DynamoServer, client_of, expressions, item
+from quoin import same, shard_of, wait_for
 
 
 def writes_to_one(*key_names):
@@ -25,13 +28,28 @@ def writes_to_one(*key_names):
                                 "invocation": f"t{n}"}))]
 
 
+def answers_of(dynamo, prefix=""):
+    return [retried(dynamo, action, **{**members, "invocation": prefix + members["invocation"]})
+            for action, members in writes_to_one("p", "q")]
+
+
+def replace_one(dynamo):
+    """Returns the answers of the first table "one", whose successor has another partition key."""
+    table, answers = dynamo.create("one", "p:N", "q:N"), answers_of(dynamo)
+    table("DeleteTable")
+    dynamo.create("one", "q:N", "p:N")
+    return answers
+
+
+def check_retries(dynamo, answers):
+    same((answers_of(dynamo), retried(dynamo, "Scan", TableName="one")["Items"]), (answers, []))
+
+
 @pytest.mark.parametrize("successors", [1, 2])
 def test_a_retry_changes_nothing_in_a_new_table_with_another_partition_key(successors):
     def answers_at(number, prefix=""):
         with nodes.dynamo(number) as own:
-            return [retried(own, action,
-                            **{**members, "invocation": prefix + members["invocation"]})
-                    for action, members in writes_to_one("p", "q")]
+            return answers_of(own, prefix)
     with DynamoCluster(3, shards=4) as nodes, nodes.dynamo(1) as dynamo:
         table, answers = dynamo.create("one", "p:N", "q:N"), answers_at(1)
         for _ in range(successors):
@@ -40,6 +58,71 @@ def test_a_retry_changes_nothing_in_a_new_table_with_another_partition_key(succe
         same((answers_at(2), table.scan()), (answers, []))
         same((answers_at(2, "new"), answers_at(3, "new")), (answers, answers))
         same(sorted(one.get("n", 0) for one in table.scan()), [0] * 16 + [1] * 16)
+
+
+def test_a_retry_finds_its_token_after_a_failover_a_split_a_restart_and_a_restore():
+    with DynamoCluster(3, shards=2) as nodes, DynamoServer(start=False, shards=5) as restored:
+        with nodes.dynamo(1) as dynamo:
+            answers = replace_one(dynamo)
+        leader = nodes.leader()
+        survivor = nodes.followers(leader)[0]
+        nodes.kill(leader)
+        with nodes.dynamo(survivor) as dynamo, nodes.client(survivor) as r:
+            check_retries(dynamo, answers)
+            nodes.start(leader)
+            wait_for(lambda: r("RAFT", "SPLIT", 0) == b"OK", 60, "the order of the split")
+            wait_for(lambda: check_retries(dynamo, answers) or
+                     "shard2" in nodes.info(survivor), 60, "the split")
+            check_retries(dynamo, answers)
+        dest = os.path.join(restored.directory, "backup")
+        admin_json("backup", "-u", url(nodes[survivor]), dest)
+        nodes.stop(1, 2, 3)
+        nodes.start_all()
+        admin_json("restore", dest, "--dir", restored.data, "--shards", 5)
+        for server in (nodes[leader], restored.start()):
+            with client_of(server) as dynamo:
+                check_retries(dynamo, answers)
+
+
+def test_the_search_for_a_token_needs_only_the_right_to_its_table():
+    with DynamoServer(shards=4) as server, server.client() as r:
+        same(r("ACL", "SETUSER", "ann", "on", "+@dynamo", "~table:one"), b"OK")
+        key = tuple(part.decode() for part in r("ACCESSKEY", "CREATE", "ann"))
+        with server.dynamo(key=key) as dynamo:
+            check_retries(dynamo, replace_one(dynamo))
+
+
+@pytest.mark.parametrize("key_of_twin", ["p:N", "q:N"])
+def test_a_table_whose_name_has_a_similar_hash_hides_no_predecessor(key_of_twin):
+    def summary_of(name):  # as in commands/dynamo/predecessors.c
+        return xxh3(name.encode(), ctypes.c_size_t(len(name))) % 1024
+    xxh3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits
+    twin = next(name for n in itertools.count()
+                if summary_of(name := f"twin{n}") == summary_of("one"))
+    with DynamoServer(shards=4) as server, server.dynamo() as dynamo:
+        table, answers = dynamo.create("one", "p:N", "q:N"), answers_of(dynamo)
+        table("DeleteTable")
+        dynamo.create(twin, key_of_twin)("DeleteTable")
+        dynamo.create("one", "q:N", "p:N")
+        check_retries(dynamo, answers)
+
+
+def test_a_write_that_has_searched_its_token_needs_room_only_in_its_own_shard():
+    def accepted_by(name):
+        def is_accepted(n):
+            request = dynamo.request("PutItem", f"{name}{n}", TableName=name, Item=item(p=n, q=n))
+            return dynamo.exchange(request).status == 200
+        return [n for n in range(32) if is_accepted(n)]
+    with DynamoServer(shards=4) as server, server.dynamo() as dynamo, server.client() as r:
+        replace_one(dynamo)
+        dynamo.create("plain", "q:N", "p:N")
+        tag = next(n for n in itertools.count() if shard_of(str(n), 4) == 0)
+        for n in range(100):
+            same(r("ONCE", n, "SET", f"{{{tag}}}", n), b"OK")
+        same(r("CONFIG", "SET", "once-max", 100), b"OK")
+        accepted = accepted_by("plain")
+        assert 0 < len(accepted) < 32
+        same(accepted_by("one"), accepted)
 
 
 def test_writes_search_their_tokens_only_while_those_of_a_table_with_another_key_live():

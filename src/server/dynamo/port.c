@@ -14,6 +14,9 @@
 
 #define JSON_TYPE "application/x-amz-json-1.0"
 
+/* The correction that is no route: no shard has the token. */
+#define SEARCH_HAS_ENDED BYTES_LITERAL("ended")
+
 /* ---- requests ---- */
 
 static const struct dynamo_action *find_action(const struct http_request *request,
@@ -48,10 +51,16 @@ static void append_route(struct aws_call *call, const struct aws_additions *addi
 {
     const struct definitions definitions =
         service_applied_definitions(additions->exec, &dynamo_service);
-    if (additions->correction.size > 0)
+    bool has_searched = bytes_equal(additions->correction, SEARCH_HAS_ENDED);
+    if (additions->correction.size > 0 && !has_searched)
         buf_append(&call->text, additions->correction);
     else
         route_append(&call->text, call->action, document, &definitions, additions->invocation);
+    if (has_searched) {
+        uint16_t slot = table_slot_of_key(buf_bytes(&call->text));
+        buf_clear(&call->text);
+        table_append_note(&call->text, NOTE_SEARCHED, slot, (struct bytes){0});
+    }
 }
 
 /* Leaves the route in call->text. */
@@ -148,8 +157,10 @@ static void continue_search(const struct exec *exec, struct bytes route, struct 
         uint32_t shard = slot_map_shard_of_slot(exec->slot_map, table_slot_of_key(route));
         slot = slot_map_range(exec->slot_map, shard).last + 1u;
     }
-    table_append_note(next, slot < SLOT_COUNT ? NOTE_SEARCH : NOTE_SEARCHED,
-                      (uint16_t)(slot % SLOT_COUNT), (struct bytes){0});
+    if (slot < SLOT_COUNT)
+        table_append_note(next, NOTE_SEARCH, (uint16_t)slot, (struct bytes){0});
+    else
+        buf_append(next, SEARCH_HAS_ENDED);
 }
 
 static void find_correction(const struct aws_call *call, const struct exec *exec,
