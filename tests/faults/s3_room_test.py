@@ -245,11 +245,11 @@ def test_near_maxdata_readers_get_no_error_from_writers_and_transactions(size):
             reader.result()
 
 
-@pytest.mark.parametrize("new", [BODY[:MIB + 1], None], ids=["replaced", "deleted"])
-@pytest.mark.parametrize("is_part", [False, True], ids=["object", "part"])
-def test_near_maxdata_a_copy_begins_again_if_its_source_changes(is_part, new):
+@pytest.mark.parametrize("node_count, is_part, is_replaced", [
+    (1, False, True), (1, True, False), (3, True, True), (3, False, False)])
+def test_near_maxdata_a_copy_begins_again_if_its_source_changes(node_count, is_part, is_replaced):
     def copy():
-        with server.s3() as own:
+        with nodes.s3((nodes.followers(leader) or [leader])[0]) as own:
             target, headers = Bucket(own, "files"), {"x-amz-copy-source": "files/key"}
             if not is_part:
                 return target.put("copy", headers=headers, invocation=str(uuid.uuid4()))
@@ -258,7 +258,8 @@ def test_near_maxdata_a_copy_begins_again_if_its_source_changes(is_part, new):
             return upload.complete()
 
     def reads():
-        return server.info("commandstats").get("cmdstat_s3|readpiece")
+        return [nodes.info(number, "commandstats").get("cmdstat_s3|readpiece")
+                for number in nodes.running()]
 
     def has_begun_again():
         bucket("DELETE", "copy")
@@ -278,9 +279,11 @@ def test_near_maxdata_a_copy_begins_again_if_its_source_changes(is_part, new):
         assert copied in (old, new)
         return copied == new
     filler, old = content("filler", 113 * MIB), content("old", 6 * MIB)
-    with S3Server(shards=2, maxdata="128mb") as server, server.s3() as s3, \
+    new = BODY[:MIB + 1] if is_replaced else None
+    with S3Cluster(node_count, shards=2 if node_count == 1 else 1, maxdata="128mb") as nodes, \
+            nodes.s3(leader := nodes.leader()) as s3, \
             concurrent.futures.ThreadPoolExecutor() as pool:
-        bucket = s3.create("files")
+        server, bucket = nodes[leader], s3.create("files")
         bucket.put("filler", filler)
         wait_for(has_begun_again, 120, "a copy that its source has overtaken")
         wait_for_size(server, len(filler) + 2 * len(new or b""))
