@@ -51,8 +51,9 @@ def test_the_programs_compile_against_musl(library_headers):
     check_syntax("musl-gcc", *library_headers)
 
 
+@pytest.mark.soak
 def test_the_gcc_of_the_distribution_has_no_warning_about_the_programs(library_headers):
-    """It may be older than the one in PATH, and lack parts of C23."""
+    """It may be older than the one in PATH, and lack parts of C23. musl-gcc uses it, too."""
     check_syntax("/usr/bin/gcc", *library_headers)
 
 

@@ -193,6 +193,7 @@ def fill_and_delete_pieces(server, set_clock):
         return fill_and_delete([server], fill, delete)
 
 
+@pytest.mark.soak
 def test_an_idle_node_returns_the_space_of_each_type_after_each_way_to_delete():
     """All servers wait together. An empty shard has files of about 20 kB."""
     common = {"flush_age_ms": 100, "wal_segment_size": SEGMENT, "appendfsync": "no",

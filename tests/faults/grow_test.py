@@ -67,6 +67,7 @@ def test_a_new_node_gets_its_share_and_a_removed_one_is_drained_while_clients_no
         check_counts(cluster.client(4))
 
 
+@pytest.mark.soak
 def test_a_node_without_shards_serves_queues_backups_replicas_and_caches_while_they_move():
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(with_empty_node(SqsCluster, paged_value_min="16kb"))

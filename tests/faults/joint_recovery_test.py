@@ -127,6 +127,7 @@ def add_half_deleted_replicas(cluster, number, source):
                         dirs_exist_ok=True)
 
 
+@pytest.mark.soak
 def test_transactions_queues_and_zones_outlast_two_recoveries_but_a_removal_does_not():
     """Each shard has two of its nodes in both recoveries. Node 2 has all shards."""
     accounts = [f"account:{at}" for at in range(30)]

@@ -78,7 +78,7 @@ LARGE_CHANGES = {
 
 
 @pytest.mark.parametrize("kind", [
-    pytest.param(kind, marks=[pytest.mark.soak] * (kind not in ("arguments", "script")))
+    pytest.param(kind, marks=[pytest.mark.soak] * (kind != "arguments"))
     for kind in LARGE_CHANGES])
 def test_large_changes_of_many_shards_do_not_add_up(kind):
     """The nodes that are measured only follow, so the guide excludes none of their memory. One of
@@ -551,7 +551,7 @@ COPYING = {  # The keys "a", "b" and "c" are in three shards.
 
 
 @pytest.mark.parametrize("adds, size", [
-    pytest.param(*kind, marks=[pytest.mark.soak] * (kind[0] not in ("APPEND", "SADD")))
+    pytest.param(*kind, marks=[pytest.mark.soak] * (kind[0] != "APPEND"))
     for kind in COPYING])
 def test_no_size_of_a_value_takes_its_copies_beyond_the_bound(adds, size):
     """Huge values are refused early. The peak is near the sizes at which the refusals begin."""

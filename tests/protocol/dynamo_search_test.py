@@ -150,6 +150,7 @@ def test_large_pages_at_once_are_all_answered_although_some_clients_leave(server
 
 @pytest.mark.full
 @pytest.mark.parametrize("shards", [1, 2])
+@pytest.mark.modes(follower="soak", shards="soak")
 def test_the_memory_of_large_pages_does_not_add_up(shards):
     with DynamoServer(shards=shards) as server, server.dynamo() as dynamo:
         table = dynamo.create("many", "p:N", by_g=("g:N",))

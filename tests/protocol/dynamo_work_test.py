@@ -13,7 +13,8 @@ from dynamo import client_of, expressions, item, plain
 from dynamo_cases import OK, check_requests, client_of_shared
 from quoin import free_port, same
 
-pytestmark = [pytest.mark.quoin_only, pytest.mark.full]
+pytestmark = [pytest.mark.quoin_only, pytest.mark.full,
+              pytest.mark.modes(follower="soak", shards="soak")]
 
 TOO_MUCH = "need more than 20000000 steps"
 SLICE_STEPS, PAGE_STEPS, REQUEST_STEPS = 40_000_000, 200_000_000, 800_000_000  # in one turn

@@ -337,7 +337,7 @@ def test_a_long_write_runs_although_its_client_gets_no_reply():
 
 
 @pytest.mark.full
-@pytest.mark.modes(memory_only=None)
+@pytest.mark.modes(follower="soak", shards="soak", memory_only=None)
 def test_a_document_has_at_most_64_mb():
     too_large = E("ERR a document may have at most 64 MB")
     size = (64 << 20) - 5

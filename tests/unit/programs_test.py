@@ -11,16 +11,24 @@ SLOW = ["config_rewrite_test", "elements_test", "exec_changes_test",
         "exec_participant_property_test", "exec_undo_test", "leveldb_log_test",
         "random_choice_test", "restore_test", "script_engine_test", "store_leveldb_test",
         "store_property_test", "value_property_test"]
+# `make test` runs these, and only the soak adds AddressSanitizer, with which they are slow.
+SLOW_IF_SANITIZED = ["all_shards_test", "cache_limits_test", "dump_test", "exec_answers_test",
+                     "exec_churn_test", "exec_conversion_test", "exec_keys_test", "exec_load_test",
+                     "exec_service_reads_test", "glob_test", "paged_types_test", "queue_type_test"]
 
 
-@pytest.mark.parametrize("name", tap.programs("unit/**/*_test.c",
-                                              **dict.fromkeys(SLOW, [pytest.mark.soak])))
+@pytest.mark.parametrize("name", tap.programs(
+    "unit/**/*_test.c", **dict.fromkeys(SLOW, [pytest.mark.soak]),
+    **dict.fromkeys(SLOW_IF_SANITIZED, [pytest.mark.sanitizers("asan")])))
 def test_unit(name):
     tap.check(built(f"unit/{name}"))
 
 
 @pytest.mark.full
 @pytest.mark.repeats_others
-@pytest.mark.parametrize("name", tap.programs("unit/**/*_test.c"))
-def test_with_address_sanitizer(name):
+@pytest.mark.parametrize("name", [one for one in tap.programs("unit/**/*_test.c")
+                                  if one.values[0] not in SLOW_IF_SANITIZED])
+def test_with_address_sanitizer(name, monkeypatch):
+    """Only the soak also looks for uses of the stack after a return, which costs a third more."""
+    monkeypatch.setenv("ASAN_OPTIONS", "detect_stack_use_after_return=0")
     tap.check(built(f"unit/{name}", "asan"))
