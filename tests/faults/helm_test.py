@@ -72,6 +72,7 @@ def showing_logs(kubelet):
         yield
     except Exception:
         ENDED_LOGS.extend(kubelet.logs())
+        ENDED_LOGS.append(("Kubernetes", shell("kubectl get pods,pvc,events --all-namespaces")))
         raise
 
 

@@ -79,6 +79,7 @@ def start_control_plane():
                    "--disable-admission-plugins=TaintNodesByCondition")
     wait_until_it_answers(server, "HTTPS", PORT, "/readyz")
     common = "--kubeconfig=config", "--leader-elect=false", "--secure-port=0"
-    start("kube-scheduler", *common)
+    # If it misses that a claim was bound, it would try the pod again only after five minutes.
+    start("kube-scheduler", *common, "--pod-max-in-unschedulable-pods-duration=5s")
     start("kube-controller-manager", *common, f"--controllers={CONTROLLERS}", "--root-ca-file=crt",
           "--pvclaimbinder-sync-period=1s", f"--flex-volume-plugin-dir={FILES}/plugins")
