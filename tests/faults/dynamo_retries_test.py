@@ -3,6 +3,7 @@
 import ctypes
 import itertools
 import os
+import uuid
 
 import pytest
 
@@ -92,19 +93,26 @@ def test_the_search_for_a_token_needs_only_the_right_to_its_table():
             check_retries(dynamo, replace_one(dynamo))
 
 
+def searches_its_token(server, table):
+    with server.client() as r:
+        r("CONFIG", "RESETSTAT")
+    table("PutItem", Item=item(p=1, q=1), invocation=str(uuid.uuid4()))
+    return not server.info("commandstats")["cmdstat_dynamo|putitem"].startswith("calls=1,")
+
+
 @pytest.mark.parametrize("key_of_twin", ["p:N", "q:N"])
 def test_a_table_whose_name_has_a_similar_hash_hides_no_predecessor(key_of_twin):
     def summary_of(name):  # as in commands/dynamo/predecessors.c
         return xxh3(name.encode(), ctypes.c_size_t(len(name))) % 1024
     xxh3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits
-    twin = next(name for n in itertools.count()
-                if summary_of(name := f"twin{n}") == summary_of("one"))
+    twins = (name for n in itertools.count() if summary_of(name := f"twin{n}") == summary_of("one"))
     with DynamoServer(shards=4) as server, server.dynamo() as dynamo:
         table, answers = dynamo.create("one", "p:N", "q:N"), answers_of(dynamo)
         table("DeleteTable")
-        dynamo.create(twin, key_of_twin)("DeleteTable")
+        dynamo.create(next(twins), key_of_twin)("DeleteTable")
         dynamo.create("one", "q:N", "p:N")
         check_retries(dynamo, answers)
+        assert searches_its_token(server, dynamo.create(next(twins), "q:N")), "no collision"
 
 
 def test_a_write_that_has_searched_its_token_needs_room_only_in_its_own_shard():
@@ -126,23 +134,17 @@ def test_a_write_that_has_searched_its_token_needs_room_only_in_its_own_shard():
 
 
 def test_writes_search_their_tokens_only_while_those_of_a_table_with_another_key_live():
-    def commands_of_a_write():
-        with server.client() as r:
-            r("CONFIG", "RESETSTAT")
-        table("PutItem", Item=item(p=1, q=1), invocation=str(next(numbers)))
-        return server.info("commandstats")["cmdstat_dynamo|putitem"].split(",")[0]
-    numbers = itertools.count()
     with DynamoServer(shards=4) as server, server.dynamo() as dynamo:
         dynamo.create("other", "q:N")("DeleteTable")
         dynamo.create("one", "p:N")("DeleteTable")
         table = dynamo.create("one", "p:N", "q:N")
-        same(commands_of_a_write(), "calls=1")
+        assert not searches_its_token(server, table)
         table("DeleteTable")
         dynamo.create("one", "q:N")
-        assert commands_of_a_write() != "calls=1"
+        assert searches_its_token(server, table)
         with server.client() as r:
             same(r("CONFIG", "SET", "aws-once-ttl", 1), b"OK")
-        wait_for(lambda: commands_of_a_write() == "calls=1", what="the end of the searches")
+        wait_for(lambda: not searches_its_token(server, table), what="the end of the searches")
 
 
 @pytest.mark.parametrize("new_keys", [(), ("q:N", "p:N")], ids="-".join)

@@ -25,6 +25,7 @@ from s3 import client_of
 from small_disk import SmallDisk
 from sqs import Sqs
 from web import resp
+from work import settle
 from writers import Writers
 
 ENCRYPTED = {"encryption_key_command": key_command(KEY)}
@@ -366,18 +367,16 @@ def test_a_data_key_is_added_after_thirty_days(tmp_path):
 
 
 def test_the_number_of_keys_has_a_limit_that_a_rewrite_lifts():
-    """A key is kept if it gets a blob file, but the rotation may overtake the flush."""
     with Server(**ENCRYPTED) as server, server.client() as client:
-        for number in range(1000):
-            asks(client, (("SET", f"k{number}", value_of(number, 2000)), "OK"),
-                 ("RAFT SNAPSHOT", "OK"))
-            if (reply := client("ENCRYPTION", "ROTATE")) != b"OK":
-                break
-        assert number >= 255 and reply.startswith(b"ERR there are 256 data keys"), (number, reply)
+        for number in range(255):  # Each key gets a blob file, and so is kept.
+            ask(client, ("SET", f"k{number}", value_of(number, 2000)), "OK")
+            settle(client)
+            ask(client, "ENCRYPTION ROTATE", "OK")
+        ask(client, "ENCRYPTION ROTATE", E("ERR there are 256 data keys…"))
         ask(client, "ENCRYPTION REWRITE", "OK")
         wait_until_rewritten(server)
         ask(client, "ENCRYPTION ROTATE", "OK")
-        check(server.restart(hard=True), number + 1)
+        check(server.restart(hard=True), 255)
 
 
 def test_the_command_needs_encryption_and_the_rights_of_an_operator():

@@ -246,7 +246,9 @@ def test_near_maxdata_readers_get_no_error_from_writers_and_transactions(size):
 
 
 @pytest.mark.parametrize("node_count, is_part, is_replaced", [
-    (1, False, True), (1, True, False), (3, True, True), (3, False, False)])
+    (1, False, True), (1, True, False), (3, True, True), (3, False, False),
+    pytest.param(1, True, True, marks=pytest.mark.soak),
+    pytest.param(1, False, False, marks=pytest.mark.soak)])
 def test_near_maxdata_a_copy_begins_again_if_its_source_changes(node_count, is_part, is_replaced):
     def copy():
         with nodes.s3((nodes.followers(leader) or [leader])[0]) as own:

@@ -17,9 +17,9 @@ SLOW_IF_SANITIZED = ["all_shards_test", "cache_limits_test", "dump_test", "exec_
                      "exec_service_reads_test", "glob_test", "paged_types_test", "queue_type_test"]
 
 
-@pytest.mark.parametrize("name", tap.programs(
-    "unit/**/*_test.c", **dict.fromkeys(SLOW, [pytest.mark.soak]),
-    **dict.fromkeys(SLOW_IF_SANITIZED, [pytest.mark.sanitizers("asan")])))
+@pytest.mark.sanitizers("asan")
+@pytest.mark.parametrize("name", tap.programs("unit/**/*_test.c",
+                                              **dict.fromkeys(SLOW, [pytest.mark.soak])))
 def test_unit(name):
     tap.check(built(f"unit/{name}"))
 
@@ -29,6 +29,6 @@ def test_unit(name):
 @pytest.mark.parametrize("name", [one for one in tap.programs("unit/**/*_test.c")
                                   if one.values[0] not in SLOW_IF_SANITIZED])
 def test_with_address_sanitizer(name, monkeypatch):
-    """Only the soak also looks for uses of the stack after a return, which costs a third more."""
+    """The search for uses of the stack after a return is slow. The soak has it, in test_unit."""
     monkeypatch.setenv("ASAN_OPTIONS", "detect_stack_use_after_return=0")
     tap.check(built(f"unit/{name}", "asan"))
