@@ -172,7 +172,7 @@ test-full: ## all that `make test` leaves out, within forty minutes
 soak: ## drawn tests and seeds for MINUTES=60 after the build, also under sanitizers
 	@deps/install full
 	@utils/run build "the tests" $(MAKE) WERROR=1 programs-full
-	+@utils/run build "with AddressSanitizer" $(call in_variant,asan,$(SERVERS) $(FUZZ) $(SIM))
+	+@utils/run build "with AddressSanitizer" $(call in_variant,asan,$(SERVERS) $(UNIT) $(FUZZ) $(SIM))
 	+@utils/run build "with ThreadSanitizer" $(call in_variant,tsan,$(SERVERS))
 	@$(PYTHON) tests/soak --minutes $(MINUTES) $(ARGS)
 
