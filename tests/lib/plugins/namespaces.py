@@ -25,18 +25,19 @@ from quoin import die_with_parent
 INSIDE = "QUOIN_TEST_INSIDE_NAMESPACES"
 UNSHARE = {"mount": ["--mount"], "net": ["--net"],
            "pid": ["--pid", "--fork", "--kill-child", "--mount-proc"]}
-TEST_SECONDS = 900
+START_AND_END_SECONDS = 120
 
 
 class Outside(pytest.Item):
     """Stands for a test that runs in namespaces. It has none of the fixtures."""
 
-    def __init__(self, *, inside, group_size, **arguments):
+    def __init__(self, *, inside, group_seconds, **arguments):
         super().__init__(**arguments)
         self.position, self.group, self.place = inside.position, inside.group, inside.reportinfo()
         self._nodeid = inside.nodeid
-        # The first test of a group waits for all of them, which have their own timeouts inside.
-        timeout = pytest.mark.timeout(TEST_SECONDS * group_size)
+        # The first test of a group waits for all of them. Their timeouts inside must come first,
+        # because only these show the output and the place of a test that hangs.
+        timeout = pytest.mark.timeout(group_seconds + START_AND_END_SECONDS)
         self.own_markers = [timeout.mark, *inside.own_markers]
 
     def reportinfo(self):
@@ -80,10 +81,17 @@ def run_inside(kinds, names):
     return cases, done.stdout
 
 
+def timeout_inside(item):
+    marker = item.get_closest_marker("timeout")
+    return marker.args[0] if marker else int(item.config.getini("timeout")) * OPTIONS.slowness
+
+
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(items):
     if INSIDE not in os.environ:
-        sizes = collections.Counter(item.group for item in items)
+        seconds = collections.Counter()
+        for item in items:
+            seconds[item.group] += timeout_inside(item)
         items[:] = [Outside.from_parent(item.parent, name=item.name, inside=item,
-                                        group_size=sizes[item.group])
+                                        group_seconds=seconds[item.group])
                     if item.get_closest_marker("namespaces") else item for item in items]
