@@ -258,6 +258,7 @@ static void update_slots(struct exec_shard *es)
         return;
     exec_activate(es);
     cache_set_slots(es->cache, slots.first, slots.last);
+    es->split_version = slot_map_last_split_version(es->exec->slot_map, es->id);
     watch_notify_all(es->watches);
     block_wake_all(es);
     schedule_wake_shard_queue(es);

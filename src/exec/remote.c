@@ -9,6 +9,7 @@
 #include "exec/state/state.h"
 #include "raft/group/active_set.h"
 #include "raft/group/remote.h"
+#include "raft/group/split.h"
 #include "router/forward/origin.h"
 
 void exec_append_summary(const struct exec *exec, uint32_t shard, struct buf *out)
@@ -17,6 +18,7 @@ void exec_append_summary(const struct exec *exec, uint32_t shard, struct buf *ou
     struct bytes position = {0};
     (void)catalog_find_applied(es->catalog, CATALOG_UPSTREAM_POSITION, BYTES_LITERAL(""),
                                &position);
+    put_u32(out, shard_slots_version(es->shard));
     put_u64(out, loan_shard_data_size(es));
     put_sized(out, position);
     for (int database = loan_shard_next_database(es, 0); database < DATABASE_MAX;
@@ -43,9 +45,9 @@ bool exec_receive_summary(struct exec *exec, uint32_t shard, struct bytes summar
     struct exec_shard *es = &exec->shards[shard];
     if (shard_is_remote(es->shard) && !exec->tracks_changes)
         advance_to(es, shard_announced_position(es->shard).applied_index, bytes_of(NULL, 0));
-    uint64_t size = es->remote.data_size;
+    uint64_t size = loan_shard_data_size(es);
     bool is_valid = remote_shard_read_summary(&es->remote, summary);
-    if (es->remote.data_size != size) /* The sizes of idle shards are cached. */
+    if (loan_shard_data_size(es) != size) /* The sizes of idle shards are cached. */
         shard_request_turn(es->shard);
     return is_valid;
 }

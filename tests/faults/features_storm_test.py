@@ -36,7 +36,7 @@ pytestmark = [pytest.mark.soak, pytest.mark.often, pytest.mark.namespaces("mount
 NODES_MAX, SHARDS_MAX = 4, 24
 DISK_SIZE = 640 * MIB
 PAUSE_MIN = 0.3  # About a hundred clients share one processor.
-# The data stay far below maxdata, since the clients accept no refusal.
+# The clients accept no refusal. Only replaced objects, which are then deleted, come near maxdata.
 FIXED = {"forward-timeout": 30_000, "disk-reserve": "16mb", "archive-max-size": "64mb",
          "wal-segment-size": "4mb", "maxdata": "256mb"}
 DRAWN = {"memory-only": ["no", "no", "no", "yes"],

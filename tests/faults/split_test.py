@@ -14,9 +14,10 @@ from admin import ADMIN, admin, admin_json, killed_at, url, wait_until_covered
 from all_types import Writing, same_data
 from cluster import BROKEN, Cluster
 from following import FakeMaster, full_sync
-from growth import SECONDS, check, check_counts, check_invalidations, fill, read_changes, working
+from growth import (SECONDS, check, check_counts, check_invalidations, fill, grow, read_changes,
+                    working)
 from links import BULK
-from quoin import Server, die_with_parent, parse_info, same, wait_for
+from quoin import SLOTS, Server, die_with_parent, parse_info, same, shard_of, wait_for
 from references import newest
 from replica import catch_up, follow, wait_for_link
 from resp import NULL_ARRAY, Error
@@ -269,6 +270,38 @@ def test_a_node_that_waits_for_a_snapshot_of_the_parent_serves_the_keys_of_the_c
         split(client, 0)
         same({lagging("SET", f"after:{at}", "v") for at in range(20)}, {b"OK"})
         assert int(cluster.shard(3)["applied"]) < last
+
+
+def test_a_node_that_waits_for_a_snapshot_of_the_parent_counts_the_keys_of_the_child_once():
+    def size_at(number, shard):
+        return int(cluster.shard(number, shard)["data_size"])
+
+    with Cluster(3, has_links=True, log_tail=0, maxdata="3mb") as cluster:
+        grow(cluster)
+        client, child = cluster.client(1), cluster.shard_count
+        client.pipeline(*[("SET", f"{{upper}}{at}", "x" * 10_000) for at in range(200)])
+        cluster.wait_until_stored()
+        parent = max(range(child), key=lambda shard: size_at(1, shard))
+        cluster.stop(3)  # It flushes, and so has these keys at its next start.
+        same(client("SET", "{upper}missed", "v"), b"OK")
+        last = max(int(cluster.shard(number, parent)["last"]) for number in (1, 2))
+        for number in (1, 2):
+            wait_for(lambda: cluster.client(number)("RAFT", "SNAPSHOT")
+                     and int(cluster.shard(number, parent)["base"]) >= last, SECONDS)
+            cluster.links.cut_channel(number, 3, BULK)
+        split(client, parent, shard_of("upper", SLOTS))
+        cluster.split_count += 1
+        cluster.start(3)
+        wait_for(lambda: shard_count(cluster.client(3)) > child and size_at(3, child), SECONDS)
+        cluster.transfer(3, 0)
+        same(client("SET", "", "in slot 0"), b"OK")
+        same((client("DBSIZE"), client("GET", "")), (202, b"in slot 0"))
+        assert int(cluster.shard(3, parent)["applied"]) < last
+        wait_for(lambda: cluster.info(3)["data_size"] == cluster.info(1)["data_size"])
+        same(cluster.info(3)["db0"].split(",")[0], "keys=202")
+        lagging = cluster.client(3)
+        same(lagging("READONLY"), b"OK")
+        assert lagging("DBSIZE") <= 202
 
 
 @pytest.mark.parametrize("nodes", [1, 3])

@@ -164,6 +164,8 @@ struct exec_database_counts counters_of_database(const struct exec *exec, int da
             continue;
         const struct exec_shard *es = &exec->shards[id];
         struct exec_database_counts part = loan_shard_database_counts(es, database);
+        if (loan_shard_precedes_split(es))
+            part.keys = part.expiring = 0;
         counts.keys += part.keys;
         counts.expiring += part.expiring;
         counts.in_memory += part.in_memory;

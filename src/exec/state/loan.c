@@ -6,6 +6,7 @@
 #include "exec/state/schedule.h"
 #include "exec/state/state.h"
 #include "raft/group/remote.h"
+#include "raft/group/split.h"
 
 struct held_job {
     struct job *job;
@@ -119,10 +120,19 @@ struct shard_memory loan_shard_memory(const struct exec_shard *es)
     return (struct shard_memory){cache_memory(es->cache), cache_token_memory(es->cache)};
 }
 
+bool loan_shard_precedes_split(const struct exec_shard *es)
+{
+    if (es->split_version == 0)
+        return false;
+    bool is_remote = shard_is_remote(es->shard);
+    return (is_remote ? es->remote.slots_version : shard_slots_version(es->shard)) <
+           es->split_version;
+}
+
 uint64_t loan_shard_data_size(const struct exec_shard *es)
 {
-    if (shard_is_remote(es->shard))
-        return es->remote.data_size;
+    if (shard_is_remote(es->shard) || loan_shard_precedes_split(es))
+        return es->remote.slots_version < es->split_version ? 0 : es->remote.data_size;
     return exec_is_lent(es) ? es->loan->data_size : cache_data_size(es->cache);
 }
 

@@ -43,7 +43,12 @@ struct shard_memory {
     uint64_t tokens; /* cache_token_memory */
 };
 struct shard_memory loan_shard_memory(const struct exec_shard *es);
-uint64_t loan_shard_data_size(const struct exec_shard *es); /* cache_data_size */
+/* Returns cache_data_size, or what the leader has announced if the replica is remote or lacks the
+ * last split. A size from before that split is never used, even if 0 is then the result: the keys
+ * of the child would count twice, and other shards would evict keys or refuse writes. */
+uint64_t loan_shard_data_size(const struct exec_shard *es);
+/* Returns whether the numbers of keys below still include those of a child. */
+bool loan_shard_precedes_split(const struct exec_shard *es);
 uint64_t loan_shard_garbage_count(const struct exec_shard *es);
 struct cache_filters loan_shard_filters(const struct exec_shard *es);
 struct paged_totals loan_shard_paged_totals(const struct exec_shard *es);

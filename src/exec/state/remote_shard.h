@@ -2,7 +2,7 @@
  * leader announces a *summary*, which loan.h and exec/catalog/following.h use in place of the
  * object cache:
  *
- *   summary  := data_size:le64 position_size:le32 position database*
+ *   summary  := slots_version:le32 data_size:le64 position_size:le32 position database*
  *   database := number:le32 keys:le64 expiring:le64 average_ttl_ms:le64
  *
  * `position` has the data of the catalog entry CATALOG_UPSTREAM_POSITION. The databases ascend. */
@@ -19,6 +19,7 @@ struct remote_database {
 struct remote_shard {
     /* The origin and CLIENT TRACKING have received the entries up to this one, or need not. */
     uint64_t reported_index;
+    uint32_t slots_version; /* shard_slots_version of the leader */
     uint64_t data_size;
     struct buf position;
     struct buf databases; /* struct remote_database */

@@ -27,6 +27,7 @@ struct exec_shard *exec_state_add_shard(struct exec *exec)
                                          .last_slot = slots.last,
                                          .applied_index = shard_applied_index(es->shard),
                                          .has_rows_in_memory = exec->limits.has_rows_in_memory});
+    es->split_version = slot_map_last_split_version(exec->slot_map, id);
     locking_init(es);
     list_init(&es->queue);
     return es;

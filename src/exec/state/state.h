@@ -47,6 +47,7 @@ struct exec_shard {
     uint64_t now_us;        /* the time that the leader writes into log entries and uses for TTLs */
     uint64_t read_us;       /* time for replica reads; never decreases */
     uint64_t refusal_index; /* while writes are refused: the last index when this began */
+    uint32_t split_version; /* slot_map_last_split_version */
 
     /* The task that has locked the shard, so that no other request runs on it; NULL: none. */
     struct task *holder;

@@ -18,6 +18,7 @@ void slot_map_init(struct slot_map *map, uint32_t shard_count, const struct slot
     for (uint32_t shard = 0; shard < shard_count; shard++)
         table.ranges[shard] = slot_map_initial_range(shard_count, shard);
     map->rules = rules;
+    map->initial_count = shard_count;
     slot_map_set_table(map, &table);
 }
 
@@ -32,4 +33,12 @@ void slot_map_set_table(struct slot_map *map, const struct slot_table *table)
             map->owners[slot] = (uint16_t)shard;
     }
     ASSERT(slot_count == SLOT_COUNT);
+}
+
+/* A child gets the next id and the upper slots of its parent, and keeps its first slot for ever. */
+uint32_t slot_map_last_split_version(const struct slot_map *map, uint32_t shard)
+{
+    uint32_t next = slot_map_next_shard(map, shard);
+    bool is_child = next != SLOT_MAP_END && next > shard && next >= map->initial_count;
+    return is_child ? next + 1 : 0;
 }

@@ -14,6 +14,7 @@ _Static_assert((int)SLOT_TABLE_SHARDS_MAX == (int)SHARD_SET_MAX, "each shard has
 
 struct slot_map {
     const struct slot_rules *rules; /* for the slot of a key; borrowed; may be NULL */
+    uint32_t initial_count;         /* the shards of the first start */
     struct slot_table table;
     uint16_t owners[SLOT_COUNT];
 };
@@ -57,6 +58,10 @@ static inline uint32_t slot_map_next_shard(const struct slot_map *map, uint32_t 
     uint16_t last = slot_map_range(map, shard).last;
     return last == SLOT_COUNT - 1 ? SLOT_MAP_END : map->owners[last + 1];
 }
+
+/* Returns the version of the table in which the shard last lost slots, or 0 if it never has. Rows
+ * with an older table (shard_slots_version) include keys of other shards. */
+uint32_t slot_map_last_split_version(const struct slot_map *map, uint32_t shard);
 
 /* Visits the ids of the shards in the order of their slots. */
 #define SLOT_MAP_FOR_EACH(map, id)                                                                 \

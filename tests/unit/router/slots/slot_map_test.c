@@ -53,6 +53,27 @@ static void a_new_table_is_visited_in_the_order_of_its_slots(void **state)
     assert_int_equal(count, slot_map_table(&map)->shard_count);
 }
 
+static void the_table_tells_when_each_shard_last_lost_slots(void **state)
+{
+    (void)state;
+    enum { INITIAL_COUNT = 3 };
+    static const uint32_t PARENTS[] = {1, 1, 3, 2, 4, 1, 6, 3};
+    uint32_t versions[INITIAL_COUNT + COUNT_OF(PARENTS)] = {0};
+    struct slot_map map;
+    slot_map_init(&map, INITIAL_COUNT, NULL);
+    for (size_t i = 0; i < COUNT_OF(PARENTS); i++) {
+        struct slot_table table = *slot_map_table(&map);
+        struct slot_range *parent = &table.ranges[PARENTS[i]];
+        uint16_t middle = (uint16_t)((parent->first + parent->last) / 2);
+        table.ranges[table.shard_count++] = (struct slot_range){middle + 1, parent->last};
+        parent->last = middle;
+        versions[PARENTS[i]] = table.shard_count;
+        slot_map_set_table(&map, &table);
+        for (uint32_t id = 0; id < table.shard_count; id++)
+            assert_int_equal(slot_map_last_split_version(&map, id), versions[id]);
+    }
+}
+
 /* Adds a reply of SCAN without keys. Returns whether the result is complete. */
 static bool add_cursor(struct gather *gather, uint32_t shard, uint64_t slot)
 {
@@ -108,6 +129,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_slot_has_the_owner_whose_range_contains_it),
         cmocka_unit_test(a_new_table_is_visited_in_the_order_of_its_slots),
+        cmocka_unit_test(the_table_tells_when_each_shard_last_lost_slots),
         cmocka_unit_test(a_gathered_scan_follows_the_slots_and_not_the_ids),
         cmocka_unit_test(a_gathered_scan_stops_at_the_cursor_of_a_leader_with_another_table),
     };
