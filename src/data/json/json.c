@@ -352,9 +352,11 @@ static struct bytes encode_row(struct piece_row row, struct encoded_row *out)
 
 static void put_row(struct edit *edit, struct piece_row row)
 {
+    if (edit->rows == NULL)
+        return;
     struct encoded_row encoded;
-    if (edit->rows != NULL)
-        edit_put_row(edit, bytes_of(encoded.element, NUMBER_SIZE), encode_row(row, &encoded));
+    const struct bytes value = encode_row(row, &encoded);
+    edit_put_row(edit, bytes_of(encoded.element, NUMBER_SIZE), value);
 }
 
 void json_put_piece_row(struct edit *edit, const struct json_piece *piece)
