@@ -77,9 +77,10 @@ def showing_logs(kubelet):
 
 
 def lose_volume(pod):
-    """A pod that is created before the old claim has gone may never get a new one."""
+    """A pod that is created before the old claim has gone may never get a new one. Any other pod
+    is younger than its claim, and must stay, because the tests read its log."""
     shell(f"""kubectl delete pvc/data-{pod} pod/{pod}
-        kubectl delete pod --field-selector=metadata.name={pod},spec.nodeName=""")
+        ! kubectl get pod/{pod} || kubectl get pvc/data-{pod} || kubectl delete pod/{pod}""")
 
 
 class Release:
