@@ -691,6 +691,8 @@ def test_the_tables_of_a_compaction_that_has_filled_the_disk_are_deleted(kind, i
             number = make_replaced_table(server, client) if kind == "input" else 999999
             STRINGS(client)
         wait_until_flushed(server)
+        # Without a ballast, deletes are refused while a larger memtable waits for its table.
+        wait_for(lambda: size_of(server, "shard-*/gen-*/*.log") < MIB, PATIENCE, "the table")
         if is_stopped:
             server.kill()
         disk.take(leave=0)
