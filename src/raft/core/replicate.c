@@ -74,6 +74,8 @@ void raft_send_append(struct raft *raft, struct raft_peer *peer)
 {
     ASSERT(raft->role == RAFT_LEADER);
     peer->has_sent = false;
+    if (peer->match < raft->log.last) /* also if nothing can be sent, as before a snapshot */
+        raft_peer_begin_catch_up(raft, peer);
     if (!append_is_due(raft, peer))
         return;
     if (peer->next <= raft->log.base_index) {
@@ -93,10 +95,8 @@ void raft_send_append(struct raft *raft, struct raft_peer *peer)
     peer->append_due = false;
     peer->is_waiting = peer->state == RAFT_PROBE;
     peer->next += count;
-    if (count > 0) {
+    if (count > 0)
         raft_window_push(raft, peer, peer->next - 1);
-        raft_peer_begin_catch_up(raft, peer);
-    }
     if (append_is_due(raft, peer))
         raft->is_dirty = true;
 }

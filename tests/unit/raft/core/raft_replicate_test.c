@@ -555,6 +555,22 @@ static void raft_unreachable_peer_is_probed_again(void **state)
     assert_int_equal(peer.next, peer.match + 1);
 }
 
+static void raft_peer_is_behind_even_if_no_entry_was_sent_to_it(void **state)
+{
+    struct raft_net *net = form_led(state, 3, 3);
+    struct raft *raft = raft_net_raft(net, 0);
+    struct raft_peer_status peers[RAFT_MEMBERS_MAX];
+    const uint64_t heartbeat_us = net->options.config.heartbeat_us;
+    raft_note_unreachable(raft, 3);
+    raft_net_run(net, heartbeat_us, 0x4); /* The probe has no entries, and gets no answer. */
+    (void)raft_net_propose(net, 0);
+    raft_net_run(net, 3 * heartbeat_us, 0x4);
+    assert_int_equal(raft_peers(raft, peers), 2);
+    assert_int_equal(peers[0].behind_us, 0);
+    assert_int_equal(peers[1].next, last(net, 0));
+    assert_true(peers[1].behind_us >= 2 * heartbeat_us);
+}
+
 /* Handles a heartbeat answer of node 2, and returns how many appends the leader then sends. */
 static int count_appends_after_heartbeat_answer(struct raft_net *net)
 {
@@ -1002,6 +1018,7 @@ int main(void)
         TEST(raft_paused_append_waits_for_the_link_and_not_for_a_timeout),
         TEST(raft_lost_appends_and_acknowledgements_are_made_good),
         TEST(raft_unreachable_peer_is_probed_again),
+        TEST(raft_peer_is_behind_even_if_no_entry_was_sent_to_it),
         TEST(raft_probe_in_flight_is_not_repeated),
         TEST(raft_peer_below_the_log_start_gets_a_snapshot_and_continues),
         TEST(raft_install_is_acknowledged_after_the_reset_is_stored),
