@@ -246,6 +246,37 @@ def test_a_client_can_be_unblocked_while_its_request_waits_for_a_script():
         same(client.read(), NULL_ARRAY)
 
 
+def test_a_client_can_be_unblocked_while_a_pause_delays_its_request_at_the_next_leader():
+    with Cluster(3) as cluster:
+        cluster.transfer(1)
+        with cluster[3].client(timeout=10) as client, cluster[3].client() as admin:
+            identity = client("CLIENT", "ID")
+            client.send("BLPOP", "queue", 0)
+            wait_for(lambda: cluster.info(1)["blocked_requests"] == "1", what="the client to block")
+            same(admin("CLIENT", "PAUSE", 600_000, "WRITE"), b"OK")
+            cluster.transfer(2)
+            same(admin("CLIENT", "UNBLOCK", identity), 1)
+            same(admin("GET", "key"), None)  # It follows the unblocking to the leader.
+            same(admin("CLIENT", "UNPAUSE"), b"OK")
+            same(client.read(), NULL_ARRAY)
+
+
+@pytest.mark.parametrize("words", ["BLPOP queue 0", "XREAD BLOCK 0 STREAMS stream $"])
+def test_a_client_stays_unblocked_if_its_node_loses_the_leadership_at_that_moment(words):
+    with Cluster(3) as cluster:
+        cluster.transfer(1)
+        with cluster[1].client(timeout=10) as client, cluster[1].client() as admin:
+            identity = client("CLIENT", "ID")
+            client.send(*words.split())
+            wait_for(lambda: cluster.info(1)["blocked_requests"] == "1", what="the client to block")
+            same(admin.pipeline(("RAFT", "TRANSFER", 0, 3), ("CLIENT", "UNBLOCK", identity)),
+                 [b"OK", 1])
+            same(client.read(), NULL_ARRAY)
+            client.send("BLPOP", "queue", 0)  # The next request blocks again.
+            wait_for(lambda: cluster.info(3)["blocked_requests"] == "1", what="the client to block")
+            same((admin("RPUSH", "queue", "a"), client.read()), (1, [b"queue", b"a"]))
+
+
 @needs_stable_leaders(nodes)
 def test_a_client_that_waits_for_copies_can_be_unblocked():
     number = follower()

@@ -126,7 +126,7 @@ void block_wake_timed_out(struct exec *exec)
         ASSERT(block->is_waiting);
         remove_deadline(exec, request);
         block->deadline_us = UINT64_MAX;
-        block->is_timed_out = block->timeout_us <= exec->now.boot_us;
+        block->is_timed_out = request->is_unblocked || block->timeout_us <= exec->now.boot_us;
         if (request->wait.stage == STAGE_BLOCKED)
             schedule_ready(exec, request);
     }
@@ -275,7 +275,9 @@ enum exec_result block_request(struct exec_shard *es, struct request *request, c
             block_join_keys(es, &block->waiter, c);
         uint64_t wait_ms = (uint64_t)c->block.timeout_ms, now_us = es->exec->now.boot_us;
         uint64_t waited_us = NODE_MUTANT(timeouts_begin_again) ? 0 : request->waited_us;
-        if (wait_ms > 0 && wait_ms < (UINT64_MAX - now_us) / 1000) {
+        if (request->is_unblocked) {
+            block->timeout_us = now_us;
+        } else if (wait_ms > 0 && wait_ms < (UINT64_MAX - now_us) / 1000) {
             uint64_t wait_us = wait_ms * 1000;
             block->timeout_us = now_us + (waited_us < wait_us ? wait_us - waited_us : 0);
         }
@@ -431,7 +433,7 @@ bool block_end_wait(struct exec *exec, struct request *request, const char *erro
         return false;
     ASSERT(request->wait.block.is_waiting && !list_is_empty(&request->wait.link));
     if (error == NULL) {
-        request->wait.block.is_timed_out = true;
+        request->is_unblocked = request->wait.block.is_timed_out = true;
         schedule_ready(exec, request);
         return true;
     }

@@ -238,6 +238,9 @@ struct request {
     bool can_be_forwarded;
     /* The client has left during a pause of this node, so a transaction must not commit. */
     bool is_dropped;
+    /* Set by block_end_wait, and cleared by the caller. If the request is executed again, on this
+     * node or on another one, it times out at once. */
+    bool is_unblocked;
     bool has_cache;                   /* The client receives invalidations (CLIENT TRACKING). */
     const struct exec_origin *origin; /* NULL: the client is connected to this node */
     const struct request_step *step;  /* NULL: the request is not a step */

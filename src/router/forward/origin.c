@@ -134,6 +134,7 @@ uint64_t origin_send(struct origin *origin, uint32_t shard, uint64_t client_id,
     added->flags = request->flags;
     added->runs_script = request->runs_script;
     added->is_parallel = request->is_parallel;
+    added->unblock = request->is_unblocked ? UNBLOCK_TIMEOUT : UNBLOCK_NONE;
     added->protocol = request->protocol;
     added->watch = request->watch;
     added->suspicion =

@@ -64,6 +64,7 @@ struct forward_request {
     bool runs_script;  /* see origin_stop_repeating_scripts */
     bool is_poison;    /* That execution has taken too long: the answer is ORIGIN_NOT_REPEATED. */
     bool may_block;    /* The request may wait at its leaders for any time, like BLPOP or WAIT. */
+    bool is_unblocked; /* CLIENT UNBLOCK has named it already; see origin_unblock. */
     struct bytes user; /* name of the ACL user */
     struct bytes address; /* "host:port" of the client */
     struct bytes name;    /* CLIENT SETNAME; empty: none */

@@ -324,7 +324,8 @@ static void start_request(struct proxies *proxies, const struct forward_server_w
 }
 
 /* Unblocks the requests that CLIENT UNBLOCK has named. Those that are not blocked yet, for instance
- * because a script uses their shard, are unblocked in a later turn. */
+ * because a script uses their shard or a pause delays them, are unblocked in a later turn: the
+ * origin node names a request only once. */
 static void unblock_requests(struct proxies *proxies)
 {
     struct list *at, *after;
@@ -333,7 +334,7 @@ static void unblock_requests(struct proxies *proxies)
         struct session *session = proxy->session;
         const char *error =
             proxy->unblocks_with_error ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : NULL;
-        if (session->request_state != REQUEST_WAITING || session_unblock(session, error))
+        if (session->request_state == REQUEST_NONE || session_unblock(session, error))
             list_remove(at);
     }
 }

@@ -377,6 +377,7 @@ static uint64_t send_request(struct session *session, uint32_t shard)
         .protocol = session->protocol,
         .database = (uint32_t)session->database,
         .may_block = may_block(request->command),
+        .is_unblocked = request->is_unblocked,
         .reply_size_max = output_max > UINT32_MAX ? 0 : (uint32_t)output_max,
         .waited_us = session->sessions->now.boot_us - session->arrived_us,
         .user = buf_bytes(&session->login.user->name),

@@ -338,6 +338,7 @@ void session_set_request(struct session *session, const struct bytes *argv, int 
     request->argc = argc;
     request->token = NULL;
     request->command = NULL;
+    request->is_unblocked = false;
     request->hashed = parsed->hashed;
     request->read_run.count -= request->read_run.count > 0;
     pipeline_of(session)->parsed = parsed;
@@ -380,6 +381,8 @@ void session_continue(struct session *session)
 
 void sessions_continue_delayed(struct front_end *front_end)
 {
+    if (list_is_empty(&front_end->runnable))
+        return;
     struct list batch; /* A session that becomes runnable meanwhile waits for the next turn. */
     list_move_all(&front_end->runnable, &batch);
     while (!list_is_empty(&batch)) {

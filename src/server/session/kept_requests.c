@@ -21,7 +21,7 @@ struct header {
     size_t state_size;      /* request.block_state follows the token. */
     uint8_t protocol;
     uint8_t flags;
-    bool is_poison;
+    bool is_poison, is_unblocked;
     struct buf taken; /* the memory of all arguments; empty: they were copied */
 };
 
@@ -75,6 +75,7 @@ void kept_requests_add(struct kept_requests *kept, const struct request *request
                             .state_size = state.size,
                             .protocol = request->reply.protocol,
                             .is_poison = request->result.is_poison,
+                            .is_unblocked = request->is_unblocked,
                             .flags = options->flags};
     struct queued only = {.argv = request->argv, .argc = request->argc};
     const struct queued *commands = request->queue == NULL ? &only : request->queue;
@@ -169,6 +170,7 @@ void kept_requests_read_first(const struct kept_requests *kept, struct kept_requ
     ASSERT(at == kept->bytes.data + kept->head + header.size);
     out->request = (struct forward_request){.flags = header.flags,
                                             .is_poison = header.is_poison,
+                                            .is_unblocked = header.is_unblocked,
                                             .protocol = header.protocol,
                                             .database = (uint32_t)header.database,
                                             .user = buf_bytes(header.user),
