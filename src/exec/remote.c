@@ -18,6 +18,8 @@ void exec_append_summary(const struct exec *exec, uint32_t shard, struct buf *ou
     struct bytes position = {0};
     (void)catalog_find_applied(es->catalog, CATALOG_UPSTREAM_POSITION, BYTES_LITERAL(""),
                                &position);
+    put_u64(out, shard_applied_position(es->shard).applied_term);
+    put_u64(out, shard_applied_index(es->shard));
     put_u32(out, shard_slots_version(es->shard));
     put_u64(out, loan_shard_data_size(es));
     put_sized(out, position);

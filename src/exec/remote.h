@@ -1,4 +1,5 @@
-/* Passes to exec/ what the leaders of remote shards report (exec/state/remote_shard.h). */
+/* Passes to exec/ what the leaders of remote or lagging shards report
+ * (exec/state/remote_shard.h). */
 #pragma once
 
 #include "base/util/assert.h"
@@ -8,7 +9,8 @@ struct exec;
 
 /* For the leader of the shard. O(databases in use). */
 void exec_append_summary(const struct exec *exec, uint32_t shard, struct buf *out);
-/* To be called after shard_receive_announcement. Returns false if the summary is malformed. */
+/* Call it after shard_receive_announcement if the summary is part of an announcement. Returns false
+ * if it is malformed. */
 MUST_USE bool exec_receive_summary(struct exec *exec, uint32_t shard, struct bytes summary);
 
 /* While clients cache keys (exec.tracks_changes), the caller reads the log of each remote shard

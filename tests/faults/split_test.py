@@ -17,7 +17,7 @@ from following import FakeMaster, full_sync
 from growth import (SECONDS, check, check_counts, check_invalidations, fill, grow, read_changes,
                     working)
 from links import BULK
-from quoin import SLOTS, Server, die_with_parent, parse_info, same, shard_of, wait_for
+from quoin import SLOTS, Server, die_with_parent, is_error, parse_info, same, shard_of, wait_for
 from references import newest
 from replica import catch_up, follow, wait_for_link
 from resp import NULL_ARRAY, Error
@@ -272,36 +272,75 @@ def test_a_node_that_waits_for_a_snapshot_of_the_parent_serves_the_keys_of_the_c
         assert int(cluster.shard(3)["applied"]) < last
 
 
-def test_a_node_that_waits_for_a_snapshot_of_the_parent_counts_the_keys_of_the_child_once():
+@pytest.mark.parametrize("policy", ["noeviction", "allkeys-lru"])
+@pytest.mark.parametrize("has_grown", [False, True])
+def test_a_node_that_waits_for_the_snapshots_of_a_split_counts_each_key_once(has_grown, policy):
+    """Node 3 leads shard 0, which has the empty key, and so checks maxdata for that key. The tag
+    {a} is in the last shard."""
     def size_at(number, shard):
         return int(cluster.shard(number, shard)["data_size"])
 
-    with Cluster(3, has_links=True, log_tail=0, maxdata="3mb") as cluster:
-        grow(cluster)
+    def counts_at(number):
+        info = cluster.info(number)
+        return info["data_size"], [info.get(f"db{at}", "").split(",")[:2] for at in (0, 1)]
+
+    with Cluster(3, has_links=True, log_tail=0, maxdata="3mb", maxmemory_policy=policy,
+                 balance_leaders="no", **({} if has_grown else {"shards": 2})) as cluster:
+        if has_grown:
+            grow(cluster)
         client, child = cluster.client(1), cluster.shard_count
-        client.pipeline(*[("SET", f"{{upper}}{at}", "x" * 10_000) for at in range(200)])
+        cluster.transfer(1, 0)  # After a later election, node 3 would need a snapshot of shard 0.
+        client.pipeline(*[("SET", f"{{a}}{at}", "x" * 10_000) for at in range(200)])
         cluster.wait_until_stored()
         parent = max(range(child), key=lambda shard: size_at(1, shard))
         cluster.stop(3)  # It flushes, and so has these keys at its next start.
-        same(client("SET", "{upper}missed", "v"), b"OK")
+        same(client.pipeline(("SELECT", 1), ("SET", "{a}", "v", "EX", 1000), ("SELECT", 0)),
+             [b"OK"] * 3)
         last = max(int(cluster.shard(number, parent)["last"]) for number in (1, 2))
         for number in (1, 2):
             wait_for(lambda: cluster.client(number)("RAFT", "SNAPSHOT")
                      and int(cluster.shard(number, parent)["base"]) >= last, SECONDS)
             cluster.links.cut_channel(number, 3, BULK)
-        split(client, parent, shard_of("upper", SLOTS))
+        split(client, parent, shard_of("a", SLOTS))
         cluster.split_count += 1
         cluster.start(3)
         wait_for(lambda: shard_count(cluster.client(3)) > child and size_at(3, child), SECONDS)
         cluster.transfer(3, 0)
         same(client("SET", "", "in slot 0"), b"OK")
-        same((client("DBSIZE"), client("GET", "")), (202, b"in slot 0"))
+        same((client("DBSIZE"), client("GET", "")), (201, b"in slot 0"))
+        wait_for(lambda: counts_at(3) == counts_at(1))
+        same(counts_at(3)[1], [["keys=201", "expires=0"], ["keys=1", "expires=1"]])
+
+        replies = [client("SET", "", "x" * 100_000 * at) for at in range(1, 21)]
+        if policy == "noeviction":
+            same(replies[0], b"OK")
+            is_error(replies[-1], "OOM …")
+        else:
+            wait_for(lambda: int(cluster.info(1)["data_size"]) <= 3 << 20)
         assert int(cluster.shard(3, parent)["applied"]) < last
+
+
+def test_a_leader_counts_the_new_data_of_a_shard_in_which_it_lags():
+    with Cluster(3, shards=2, has_links=True, log_tail=0, maxdata="3mb",
+                 balance_leaders="no") as cluster:
+        client = cluster.client(1)
+        for shard in (0, 1):
+            cluster.transfer(1, shard)
+        cluster.wait_until_stored()
+        cluster.stop(3)
+        client.pipeline(*[("SET", f"{{a}}{at}", "x" * 10_000) for at in range(400)])
+        last = int(cluster.shard(1, 1)["last"])
+        for number in (1, 2):
+            wait_for(lambda: cluster.client(number)("RAFT", "SNAPSHOT")
+                     and int(cluster.shard(number, 1)["base"]) >= last, SECONDS)
+            cluster.links.cut_channel(number, 3, BULK)
+        cluster.start(3)
+        cluster.transfer(3, 0)
         wait_for(lambda: cluster.info(3)["data_size"] == cluster.info(1)["data_size"])
-        same(cluster.info(3)["db0"].split(",")[0], "keys=202")
-        lagging = cluster.client(3)
-        same(lagging("READONLY"), b"OK")
-        assert lagging("DBSIZE") <= 202
+        is_error(client("SET", "", "in slot 0"), "OOM …")
+        same(client("DEL", *[f"{{a}}{at}" for at in range(200)]), 200)
+        wait_for(lambda: client("SET", "", "in slot 0") == b"OK")
+        assert int(cluster.shard(3, 1)["applied"]) < last
 
 
 @pytest.mark.parametrize("nodes", [1, 3])

@@ -121,7 +121,7 @@ int counters_next_database(const struct exec *exec, int from)
     }
     int first = DATABASE_MAX;
     for (uint32_t id = 0; id < exec->shard_count && first > from; id++) {
-        int database = loan_shard_next_database(&exec->shards[id], from);
+        int database = loan_shard_next_newest_database(&exec->shards[id], from);
         first = database < first ? database : first;
     }
     return first;
@@ -163,9 +163,7 @@ struct exec_database_counts counters_of_database(const struct exec *exec, int da
         if (!exec_leads(&exec->shards[id]) && !exec->has_forwarding && !leader_is_single_node(exec))
             continue;
         const struct exec_shard *es = &exec->shards[id];
-        struct exec_database_counts part = loan_shard_database_counts(es, database);
-        if (loan_shard_precedes_split(es))
-            part.keys = part.expiring = 0;
+        struct exec_database_counts part = loan_shard_newest_counts(es, database);
         counts.keys += part.keys;
         counts.expiring += part.expiring;
         counts.in_memory += part.in_memory;

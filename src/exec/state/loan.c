@@ -120,19 +120,29 @@ struct shard_memory loan_shard_memory(const struct exec_shard *es)
     return (struct shard_memory){cache_memory(es->cache), cache_token_memory(es->cache)};
 }
 
-bool loan_shard_precedes_split(const struct exec_shard *es)
+static bool has_newer_summary(const struct exec_shard *es)
+{
+    if (es->remote.index == 0)
+        return false;
+    return shard_is_remote(es->shard) ||
+           (es->remote.index > shard_applied_index(es->shard) &&
+            es->remote.term >= shard_applied_position(es->shard).applied_term);
+}
+
+static bool counts_keys_of_child(const struct exec_shard *es)
 {
     if (es->split_version == 0)
         return false;
-    bool is_remote = shard_is_remote(es->shard);
-    return (is_remote ? es->remote.slots_version : shard_slots_version(es->shard)) <
+    return (has_newer_summary(es) ? es->remote.slots_version : shard_slots_version(es->shard)) <
            es->split_version;
 }
 
 uint64_t loan_shard_data_size(const struct exec_shard *es)
 {
-    if (shard_is_remote(es->shard) || loan_shard_precedes_split(es))
-        return es->remote.slots_version < es->split_version ? 0 : es->remote.data_size;
+    if (counts_keys_of_child(es))
+        return 0;
+    if (has_newer_summary(es))
+        return es->remote.data_size;
     return exec_is_lent(es) ? es->loan->data_size : cache_data_size(es->cache);
 }
 
@@ -164,7 +174,9 @@ static struct cache_key_counts count_remote_keys(const struct remote_shard *remo
 
 struct cache_key_counts loan_shard_key_counts(const struct exec_shard *es)
 {
-    if (shard_is_remote(es->shard))
+    if (counts_keys_of_child(es))
+        return (struct cache_key_counts){0};
+    if (has_newer_summary(es))
         return count_remote_keys(&es->remote);
     return exec_is_lent(es) ? es->loan->keys : cache_count_keys(es->cache);
 }
@@ -197,6 +209,25 @@ struct exec_database_counts loan_shard_database_counts(const struct exec_shard *
 {
     const struct lent_database found = find_database_from(es, database);
     return found.number == database ? found.counts : (struct exec_database_counts){0};
+}
+
+int loan_shard_next_newest_database(const struct exec_shard *es, int from)
+{
+    return has_newer_summary(es) ? remote_shard_find_database(&es->remote, from).number
+                                 : loan_shard_next_database(es, from);
+}
+
+struct exec_database_counts loan_shard_newest_counts(const struct exec_shard *es, int database)
+{
+    struct exec_database_counts counts = loan_shard_database_counts(es, database);
+    if (counts_keys_of_child(es)) {
+        counts.keys = counts.expiring = 0;
+    } else if (has_newer_summary(es)) {
+        struct remote_database found = remote_shard_find_database(&es->remote, database);
+        counts.keys = found.number == database ? found.keys : 0;
+        counts.expiring = found.number == database ? found.expiring : 0;
+    }
+    return counts;
 }
 
 uint64_t loan_last_change_index(const struct exec_shard *es)

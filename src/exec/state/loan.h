@@ -43,22 +43,24 @@ struct shard_memory {
     uint64_t tokens; /* cache_token_memory */
 };
 struct shard_memory loan_shard_memory(const struct exec_shard *es);
-/* Returns cache_data_size, or what the leader has announced if the replica is remote or lacks the
- * last split. A size from before that split is never used, even if 0 is then the result: the keys
- * of the child would count twice, and other shards would evict keys or refuse writes. */
-uint64_t loan_shard_data_size(const struct exec_shard *es);
-/* Returns whether the numbers of keys below still include those of a child. */
-bool loan_shard_precedes_split(const struct exec_shard *es);
 uint64_t loan_shard_garbage_count(const struct exec_shard *es);
 struct cache_filters loan_shard_filters(const struct exec_shard *es);
 struct paged_totals loan_shard_paged_totals(const struct exec_shard *es);
-struct cache_key_counts loan_shard_key_counts(const struct exec_shard *es);
 
 /* Returns the first database in use with at least the number `from`; DATABASE_MAX: none. */
 int loan_shard_next_database(const struct exec_shard *es, int from);
 
 /* The result has no average TTL. */
 struct exec_database_counts loan_shard_database_counts(const struct exec_shard *es, int database);
+
+/* For the sums of all shards, in INFO and for maxdata. These functions use the summary of the
+ * leader (remote_shard.h) if it is newer than the replica, so no read of a client may use them.
+ * Numbers from before the last split of the shard are 0, because they include the keys of the
+ * child. */
+uint64_t loan_shard_data_size(const struct exec_shard *es);
+struct cache_key_counts loan_shard_key_counts(const struct exec_shard *es);
+int loan_shard_next_newest_database(const struct exec_shard *es, int from);
+struct exec_database_counts loan_shard_newest_counts(const struct exec_shard *es, int database);
 
 /* Returns the log index of the newest entry with changes that are not applied; 0: none. Unlike
  * cache_last_change_index, it includes changes of the catalog. */

@@ -14,11 +14,14 @@ void remote_shard_fini(struct remote_shard *remote)
 bool remote_shard_read_summary(struct remote_shard *remote, struct bytes summary)
 {
     struct fields fields = fields_of(summary);
+    uint64_t term = read_u64(&fields), index = read_u64(&fields);
     uint32_t slots_version = read_u32(&fields);
     uint64_t data_size = read_u64(&fields);
     struct bytes position = read_sized(&fields);
     if (fields.is_short || data_size > COUNT_MAX)
         return false;
+    remote->term = term;
+    remote->index = index;
     remote->slots_version = slots_version;
     remote->data_size = data_size;
     buf_clear(&remote->position);

@@ -1,8 +1,9 @@
-/* What exec/ knows about a shard whose rows are only on other nodes (raft/group/remote.h). Its
- * leader announces a *summary*, which loan.h and exec/catalog/following.h use in place of the
- * object cache:
+/* What exec/ knows about a shard whose rows are only on other nodes (raft/group/remote.h), or whose
+ * replica lags. Its leader sends a *summary*, which loan.h and exec/catalog/following.h use in
+ * place of the object cache:
  *
- *   summary  := slots_version:le32 data_size:le64 position_size:le32 position database*
+ *   summary  := term:le64 index:le64 slots_version:le32 data_size:le64
+ *               position_size:le32 position database*
  *   database := number:le32 keys:le64 expiring:le64 average_ttl_ms:le64
  *
  * `position` has the data of the catalog entry CATALOG_UPSTREAM_POSITION. The databases ascend. */
@@ -19,6 +20,7 @@ struct remote_database {
 struct remote_shard {
     /* The origin and CLIENT TRACKING have received the entries up to this one, or need not. */
     uint64_t reported_index;
+    uint64_t term, index;   /* of the last entry that the leader had applied; 0: no summary */
     uint32_t slots_version; /* shard_slots_version of the leader */
     uint64_t data_size;
     struct buf position;

@@ -14,7 +14,7 @@
 #include "raft/group/remote.h"
 #include "raft/group/split.h"
 
-enum { COMPLETE_US = 1000 * 1000, TABLE_DELAY_US = 200 * 1000 };
+enum { COMPLETE_US = 1000 * 1000, TABLE_DELAY_US = 200 * 1000, LAG_US = 200 * 1000 };
 enum report_flag { IS_COMPLETE = 1, HOLDS_SHARDS = 2, IS_SICK = 4 };
 
 #define SIZE_LIMIT (UINT64_C(1) << 56) /* The sum of all nodes does not overflow (L11). */
@@ -46,6 +46,7 @@ struct shard_directory {
     uint32_t placed_count;
     uint64_t complete_us, changes_us; /* when they were sent, in microseconds since boot */
     uint64_t table_due_us;            /* for send_table */
+    uint64_t summaries_due_us;
     struct slot_table table;
 };
 
@@ -260,10 +261,49 @@ static void send_table(struct shard_directory *directory)
     buf_free(&table);
 }
 
+static void add_summary_for_lagging_members(struct shard_directory *directory, uint32_t id,
+                                            struct buf summaries[static RPC_NODES_MAX])
+{
+    struct raft_peer_status peers[RAFT_MEMBERS_MAX];
+    size_t count = shard_peers(shard_at(directory, id), peers);
+    for (const struct raft_peer_status *peer = peers; peer < peers + count; peer++) {
+        if ((peer->behind_us < LAG_US && !peer->has_lost_rows) ||
+            !rpc_is_linked(directory->options->rpc, peer->id))
+            continue;
+        struct buf summary = {0};
+        struct buf *out = &summaries[find_linked_node(directory, peer->id) - directory->nodes];
+        exec_append_summary(directory->options->exec, id, &summary);
+        put_u32(out, id);
+        put_sized(out, buf_bytes(&summary));
+        buf_free(&summary);
+    }
+}
+
+/* A member that lags in one shard, or waits for its snapshot, may lead another one. There it checks
+ * maxdata against the sum of all shards. */
+static void send_summaries(struct shard_directory *directory)
+{
+    const struct placement_options *options = directory->options;
+    struct buf summaries[RPC_NODES_MAX] = {0};
+    directory->summaries_due_us = options->now->boot_us + LAG_US;
+    REPLICAS_FOR_EACH(options->replicas, id) {
+        if (shard_may_execute(shard_at(directory, id)))
+            add_summary_for_lagging_members(directory, id, summaries);
+    }
+    for (size_t i = 0; i < RPC_NODES_MAX; i++) {
+        if (summaries[i].size > 0) /* The next ones replace lost ones. */
+            (void)rpc_send(options->rpc, directory->nodes[i].id, RPC_SUMMARIES,
+                           buf_bytes(&summaries[i]));
+        buf_free(&summaries[i]);
+    }
+}
+
 void shard_directory_send(struct shard_directory *directory)
 {
     const struct rpc *rpc = directory->options->rpc;
     uint64_t now_us = directory->options->now->boot_us;
+    if (directory->options->replicas->shard_count > 1 && now_us >= directory->summaries_due_us)
+        send_summaries(directory);
     if (!directory->is_on) {
         send_table(directory);
         return;
@@ -368,6 +408,24 @@ static enum rpc_outcome receive_table(void *ctx, const struct rpc_message *reque
     return read_table(ctx, request->payload) ? RPC_ANSWERED : RPC_MALFORMED;
 }
 
+static enum rpc_outcome receive_summaries(void *ctx, const struct rpc_message *request,
+                                          struct buf *answer)
+{
+    (void)answer;
+    const struct shard_directory *directory = ctx;
+    for (struct fields fields = fields_of(request->payload); fields.rest.size > 0;) {
+        uint32_t id = read_u32(&fields);
+        struct bytes summary = read_sized(&fields);
+        if (fields.is_short)
+            return RPC_MALFORMED;
+        bool is_of_leader = id < directory->options->replicas->shard_count &&
+                            shard_leader(shard_at(directory, id)) == request->node;
+        if (is_of_leader && !exec_receive_summary(directory->options->exec, id, summary))
+            return RPC_MALFORMED;
+    }
+    return RPC_ANSWERED;
+}
+
 static enum rpc_outcome receive_report(void *ctx, const struct rpc_message *request,
                                        struct buf *answer)
 {
@@ -420,11 +478,14 @@ struct shard_directory *shard_directory_new(const struct placement_options *opti
     static const struct rpc_handler handler = {
         .name = "Placement", .on_request = receive_report, .on_link = handle_link};
     static const struct rpc_handler of_table = {.name = "Placement", .on_request = receive_table};
+    static const struct rpc_handler of_summaries = {.name = "Placement",
+                                                    .on_request = receive_summaries};
     struct shard_directory *directory = mem_zero(sizeof(*directory));
     directory->options = options;
     directory->shards = stable_array_new(SHARD_SET_MAX, sizeof(*directory->shards));
     rpc_register(options->rpc, RPC_DIRECTORY, &handler, directory);
     rpc_register(options->rpc, RPC_SLOT_TABLE, &of_table, directory);
+    rpc_register(options->rpc, RPC_SUMMARIES, &of_summaries, directory);
     return directory;
 }
 

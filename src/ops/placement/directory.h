@@ -4,8 +4,9 @@
  *
  * A complete report is sent on each new link, after each change of a leadership, and every second.
  * In between, the shards that have applied entries are announced every DIRECTORY_CHANGES_US, or at
- * once if their members have changed. While the directory is off, a node sends only its slot table,
- * after a split. */
+ * once if their members have changed. While the directory is off, a node sends its slot table after
+ * a split. Whether it is on or off, a leader sends its summary (exec/remote.h) to members that lag,
+ * if there are several shards. */
 #pragma once
 
 #include "base/codec/split_rows.h"

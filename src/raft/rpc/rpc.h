@@ -37,6 +37,7 @@ enum rpc_kind {
     RPC_VIEW = 24,       /* ops/cut/served_views.h */
     RPC_LOG = 25,        /* ops/archive/served_readers.c */
     RPC_SLOT_TABLE = 26, /* ops/placement/directory.h */
+    RPC_SUMMARIES = 27,  /* ops/placement/directory.h */
 };
 
 /* Identifies a request. Its answer has the same id. */
