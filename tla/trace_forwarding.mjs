@@ -17,8 +17,8 @@ const PARTS = 12; // of a run
 // [planted bug, a seed in which it has an effect]. If the simulator draws other faults from this
 // seed one day, the next seeds are tried.
 const BUGS = [['effects_are_not_recorded', 1], ['forwarded_results_ignore_gates', 1],
-  ['receipts_are_ignored', 4], ['requests_are_repeated_at_once', 2], ['receipts_are_sent_at_once', 83],
-  ['earlier_results_are_lost', 11], ['origins_learn_the_commit_index', 83], ['older_epochs_continue', 83],
+  ['receipts_are_ignored', 4], ['requests_are_repeated_at_once', 2], ['receipts_are_sent_at_once', 108],
+  ['earlier_results_are_lost', 11], ['origins_learn_the_commit_index', 85], ['older_epochs_continue', 88],
   ['dropped_effects_are_forgotten', 59]];
 const TRIES = 40;
 
@@ -27,9 +27,11 @@ const TRIES = 40;
 const STALLED = {
   action: 'TakeUnknown', args: [40], others: Array.from({ length: TRIES }, (_, i) => [45 + 5 * i]),
 };
+// Drop needs a leader that is deposed while it executes a request of its own origin.
+const DEPOSED = { action: 'Drop', args: [59], others: Array.from({ length: TRIES }, (_, i) => [60 + i]) };
 
 export function runsOf(first, count) {
-  return [...Array.from({ length: count }, (_, i) => ({ args: [first + i] })), STALLED,
+  return [...Array.from({ length: count }, (_, i) => ({ args: [first + i] })), STALLED, DEPOSED,
     ...BUGS.map(([bug, seed]) => ({
       bug, args: [seed, bug], others: Array.from({ length: TRIES }, (_, i) => [seed + 1 + i, bug]),
     }))];
