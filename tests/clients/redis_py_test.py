@@ -103,7 +103,8 @@ def test_a_thread_receives_messages_across_a_restart(server, r):
 def retrying_client(host="localhost", port=6379):
     """As in conf/guide/once.md."""
     return redis.Redis(host, port, retry=Retry(ConstantBackoff(0.05), 1200),
-                       retry_on_error=[redis.ConnectionError, OSError])
+                       retry_on_error=[redis.ConnectionError, OSError],
+                       single_connection_client=True)
 
 
 class Counter(Worker):
@@ -142,6 +143,20 @@ def test_a_request_waits_for_a_server_that_was_down_before_it_began(server, r):
             wait_for(lambda: backoff.called or reply.done(), what="a refused connection")
             server.start()
             same(reply.result(), 2)
+
+
+@pytest.mark.quoin_only
+def test_a_request_waits_for_a_server_that_dies_while_the_client_connects(server, r):
+    with retrying_client(port=server.port) as db, concurrent.futures.ThreadPoolExecutor() as pool:
+        same(db.incr("n"), 1)
+        server.kill()
+        with socket.create_server(("127.0.0.1", server.port)) as dying:
+            dying.settimeout(60)
+            reply = pool.submit(db.execute_command, "ONCE", uuid.uuid4().hex, "INCR", "n")
+            with dying.accept()[0] as connection:
+                connection.recv(1)
+        server.start()
+        same(reply.result(), 2)
 
 
 @pytest.mark.quoin_only
