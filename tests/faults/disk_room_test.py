@@ -16,7 +16,7 @@ from dynamo import item, table_definition
 from managing_queues import create, drain, send
 from options import OPTIONS
 from preload import rule, start_preloaded
-from quoin import E, Server, ask, asks, flush, same, wait_for
+from quoin import E, Server, ask, asks, flush, is_error, same, wait_for
 from references import debian_redis
 from replica import catch_up, follow
 from resp import Error
@@ -735,6 +735,25 @@ def test_the_lists_of_hot_keys_give_their_space_to_a_full_disk(is_stopped):
         if is_stopped:
             server.start()
         wait_for(lambda: size_of(server, "hot-keys*") < MIB, PATIENCE, "the space")
+
+
+def test_without_a_reserve_deletes_wait_for_the_space_that_another_program_has_taken():
+    """A delete needs room in LevelDB before it can return any. Long names use up this room."""
+    keys = [noise(number, 1000) for number in range(8000)]
+    with SmallDisk() as disk, \
+            Server(directory=disk.root, disk_reserve=0, flush_age_ms=100) as server, \
+            server.client() as client:
+        run(client, [("SET", key, "v") for key in keys])
+        wait_until_flushed(server)
+        wait_for_refusal(server, lambda: disk.take(leave=0))
+        while keys and (reply := client("DEL", keys[-1])) == 1:
+            keys.pop()
+            disk.take(leave=0)
+        is_error(reply, "MISCONF …")
+        same((client("DBSIZE"), client("GET", keys[-1])), (len(keys), b"v"))
+        disk.give_back()
+        wait_for(lambda: client("SET", "k", "v") == b"OK", PATIENCE, "a write")
+        same((client("DEL", *keys), client("DBSIZE")), (len(keys), 1))
 
 
 def test_leveldb_stays_open_on_a_full_disk_while_nobody_deletes():
