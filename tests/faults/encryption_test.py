@@ -298,9 +298,11 @@ def test_mistakes_with_the_key_file_are_reported_without_its_key(tmp_path):
 def test_a_rotation_under_load_ends_with_only_the_new_keys(tmp_path):
     path = tmp_path / "key"
     path.write_text(KEY)
-    with Server(encryption_key_file=path, **BUSY) as server, server.client() as client:
-        same(client("SET", "incompressible", os.urandom(2000 * 2000)), b"OK")
+    with Server(encryption_key_file=path, **BUSY) as server:
+        same(server.client()("SET", "incompressible", os.urandom(2000 * 2000)), b"OK")
         fill(server, 2000)
+        server.restart()  # A blob file that still grows would get the new key without a rewrite.
+        client = server.client()
         writers = Writers(server, range(2), seconds=2)
         path.write_text("nonsense")
         ask(client, "ENCRYPTION ROTATE", E(f"ERR the key file {path}: line 1 is not a key…"))
